@@ -60,7 +60,8 @@ soak: environment-dev
 e2e: kubernetes
 	@exec $(programs) $(venv)/pytest $(if $(KUBERNETES),e2e/released,e2e) $(ARGS)
 
-explore: kubernetes
+# It builds only the programs and images that the selected workloads use.
+explore: environment-dev
 	@exec $(programs) $(venv)/python -m e2e.explore $(ARGS)
 
 storage-suite: kubernetes

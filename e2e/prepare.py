@@ -26,16 +26,30 @@ def main(arguments: list[str]) -> None:
         _require_real_nodes(f"KUBERNETES={programs.release.setting!r}", hollow=options.hollow)
     elif options.empty:
         _require_real_nodes("EMPTY=1", hollow=options.hollow)
-    if programs.release is None:
-        kubernetes_programs.main([])
-    else:
-        programs.release.install()
-        _check_components(programs, programs.release)
-        kubernetes_programs.main(kubernetes_programs.sidecar_names())
+    _install_programs(programs, [])
     go_programs.program("grpcurl")
     # If containers cannot run, real_node prints the reason and no images are built.
     if real_node.main() == 0:
         node_images.main(programs.command, test_images=programs.release is None)
+
+
+def prepare_explore(programs: Programs, *, real_nodes: bool) -> None:
+    """Prepare only what `make explore` uses. Its driver and sidecars need no image."""
+    if programs.release is not None:
+        _require_real_nodes(f"KUBERNETES={programs.release.setting!r}", hollow=False)
+    _install_programs(programs, [*kubernetes_programs.sidecar_names(), *COMPONENTS, "hollownode"])
+    if real_nodes:
+        node_images.debian_only()
+
+
+def _install_programs(programs: Programs, pinned: list[str]) -> None:
+    """Install the selected release, or else build the `pinned` programs, or all if it is empty."""
+    if programs.release is None:
+        kubernetes_programs.main(pinned)
+    else:
+        programs.release.install()
+        _check_components(programs, programs.release)
+        kubernetes_programs.main(kubernetes_programs.sidecar_names())
 
 
 def _require_real_nodes(option: str, *, hollow: bool) -> None:

@@ -1,22 +1,26 @@
-"""`mockdriver explore` against the real csi-provisioner."""
+"""`make explore` against the real sidecars."""
 
 from __future__ import annotations
 
 import json
+import os
+import signal
 import subprocess
+import threading
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.waiting import TIMEOUT_SECONDS
-from e2e.explore import stuck_objects
-from e2e.explore.kubernetes_setup import explore_command, prepare, wait_and_restart
+from e2e.explore.explorations import Faults
+from e2e.explore.kubernetes_session import supervise
+from e2e.explore.kubernetes_setup import explore_command, prepare
+from e2e.explore.patience import PATIENCE_VARIABLE
 from e2e.explore.reproduction import reproduce_option
-from e2e.explore.run_record import DIRECTORY_VARIABLE, run_record
-from e2e.objects.kinds import CLAIM
-from e2e.objects.volumes import claim_of_class, storage_class
+from e2e.objects.kinds import CLAIM, Json
+from e2e.objects.volumes import claim_of_class
 from tools.bootstrap import ROOT
 
 FAULTS = ("CreateVolume:1:lost", "CreateVolume:1:timeout", "DeleteVolume:1:twice")
@@ -26,97 +30,164 @@ By default, `explore` derives the faults from the calls of a run without faults.
 vary, because csi-provisioner sometimes repeats a call that succeeded.
 """
 
-
-def test_provisioner_recovers_from_transient_faults(
-    cluster: Cluster,
-    environment: DriverEnvironment,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setenv("MOCKDRIVER_E2E_PATIENCE_SECONDS", str(TIMEOUT_SECONDS))
-    prepare(cluster, environment, "provision")
-    options = [f"--only={fault}" for fault in FAULTS]
-    options += ["--settle=1m", f"--findings={tmp_path}", "--output=json"]
-    command = explore_command(cluster, environment, "provision", options)
-
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
-
-    assert result.returncode == 0, result.stdout + result.stderr
-    outcomes = {run["fault"]: run["outcome"] for run in json.loads(result.stdout)["runs"]}
-    assert outcomes == dict.fromkeys(["without faults", *FAULTS], "passed")
+Explore = Callable[..., tuple[int, str]]
 
 
-def test_readme_finding_is_reproduced(
-    cluster: Cluster, environment: DriverEnvironment, tmp_path: Path
+@pytest.fixture
+def explore(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -> Explore:
+    """A function that explores a workload, and returns the exit code and the report.
+
+    `before` runs when the environment is ready.
+    """
+
+    def run(name, *options, faults=Faults.ERRORS, before=lambda: None):
+        prepare(cluster, environment, name, faults)
+        before()
+        command = explore_command(
+            cluster, environment, name, [*options, f"--findings={tmp_path}"], faults
+        )
+        with (tmp_path / "report").open("wb") as report:
+            process = subprocess.Popen(command, stdout=report)
+        code = supervise(process, environment, threading.Event())
+        return code, (tmp_path / "report").read_text(encoding="utf-8")
+
+    return run
+
+
+def outcomes(report: str) -> dict[str, str]:
+    return {run["fault"]: run["outcome"] for run in json.loads(report)["runs"]}
+
+
+def subjects(finding: Json) -> list[str]:
+    return [problem["subject"] for problem in finding["problems"]]
+
+
+def test_provisioner_recovers_from_transient_faults(explore: Explore) -> None:
+    code, report = explore("provision", *(f"--only={fault}" for fault in FAULTS), "-ojson")
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", *FAULTS], "passed")
+
+
+def test_readme_finding_is_reproduced_and_its_files_explain_it(
+    explore: Explore, tmp_path: Path
 ) -> None:
     fault = "CreateVolume:2:delete-sources-timeout"
-    prepare(cluster, environment, "clone", with_actions=True)
-    options = [f"--only={fault}", "--settle=5s", f"--findings={tmp_path}"]
-    command = explore_command(cluster, environment, "clone", options, with_actions=True)
 
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    code, report = explore("clone", f"--only={fault}", faults=Faults.ACTIONS)
 
-    assert result.returncode == 1, result.stdout + result.stderr
+    assert code == 1, report
+    evidence = tmp_path / fault.replace(":", "-") / "evidence"
+    assert "cloning-protection" in (evidence / "objects-at-stall.yaml").read_text()
+    assert "is currently being deleted" in (evidence / "events.txt").read_text()
+    log = (evidence / "csi-provisioner.log").read_text()
+    assert "is currently being deleted" in log
+    assert "Building kube configs" not in log, "the log of the first run is not repeated"
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert f"make explore ARGS='clone --actions -- --only={fault}'" in readme
+    assert f"make explore ARGS='clone --actions --no-known -- --only={fault}'" in readme
     for text in (
-        f"FINDING: {fault}\n  check: ",
+        f"FINDING: {fault}\n  reported: stalled/PersistentVolumeClaim-is-bound: ",
         "is bound, while PersistentVolumeClaim",
         "is Terminating\n  unreturned-id: volume",
         "2 runs: 1 passed, 1 finding",
     ):
-        assert text in result.stdout
+        assert text in report
         assert text in readme
 
 
-def test_actions_find_the_disk_that_a_killed_provisioner_leaks(
-    cluster: Cluster,
-    environment: DriverEnvironment,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setenv("MOCKDRIVER_E2E_PATIENCE_SECONDS", str(TIMEOUT_SECONDS))
+def test_actions_find_the_disk_that_a_killed_provisioner_leaks(explore: Explore) -> None:
     fault = "CreateVolume:1:delete-workload-and-kill-after"
-    prepare(cluster, environment, "provision", with_actions=True)
-    options = [f"--only={fault}", "--settle=5s", f"--findings={tmp_path}", "--output=json"]
-    command = explore_command(cluster, environment, "provision", options, with_actions=True)
 
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
-        wait_and_restart(process, [environment])
-        report = json.loads(process.communicate()[0])
+    code, report = explore("provision", f"--only={fault}", "-ojson", faults=Faults.ACTIONS)
 
-    assert process.returncode == 1, report
-    (finding,) = report["findings"]
+    assert code == 1, report
+    (finding,) = json.loads(report)["findings"]
     assert finding["faults"] == [fault]
     assert finding["problems"] == [{"category": "leak", "subject": "CreateVolume"}]
     assert finding["confirmed"], "the second run needs the restarted provisioner"
 
 
-def test_check_reports_a_stuck_object_once_and_a_stall_only_after_an_action(
-    cluster: Cluster,
-    environment: DriverEnvironment,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
+def test_exit_and_stuck_object_are_reported_in_their_own_run_only(
+    explore: Explore, environment: DriverEnvironment, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(stuck_objects, "PATIENCE_SECONDS", 0)
-    monkeypatch.setenv(DIRECTORY_VARIABLE, str(tmp_path))
-    monkeypatch.setenv("MOCKDRIVER_RUN_DIRECTORY", str(tmp_path))
-    namespace = environment.namespace
-    namespace.create(storage_class(namespace.name, driver=namespace.driver))
-    claim = claim_of_class("held", namespace.name)
-    claim["metadata"]["finalizers"] = ["example.com/hold"]
-    namespace.create(claim)
-    namespace.delete(CLAIM, "held")
-    with run_record() as record:
-        record.stall = "the claim did not bind"
+    def crash_and_leave_a_claim() -> None:
+        os.kill(environment.sidecars[-1].process.pid, signal.SIGKILL)
+        claim = claim_of_class("held", "no-such-class")
+        claim["metadata"]["finalizers"] = ["example.com/hold"]
+        environment.namespace.create(claim)
+        environment.namespace.delete(CLAIM, "held")
 
-    (problem,) = stuck_objects.problems(cluster.api, namespace.name)
-    with run_record() as record:
-        record.has_acted = True
+    _, report = explore(
+        "provision", f"--only={FAULTS[0]}", "-ojson", before=crash_and_leave_a_claim
+    )
 
-    assert problem.startswith("PersistentVolumeClaim held is still Terminating")
-    assert "example.com/hold" in problem
-    assert stuck_objects.problems(cluster.api, namespace.name) == ["the claim did not bind"]
+    assert outcomes(report) == {"without faults": "finding", FAULTS[0]: "passed"}
+    (finding,) = json.loads(report)["findings"]
+    assert subjects(finding) == ["exited/csi-provisioner", "stuck/PersistentVolumeClaim"]
+    saved = tmp_path / "without-faults" / "evidence" / "stuck-objects.yaml"
+    assert "example.com/hold" in saved.read_text()
+    assert environment.namespace.find(CLAIM, "held") is None
+
+
+def test_calls_that_outlast_the_patience_are_no_stall_and_no_leak(
+    explore: Explore, environment: DriverEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(PATIENCE_VARIABLE, "6")
+
+    def slow_down() -> None:
+        environment.driver.control.faults.add("CreateVolume", delay="8s")
+
+    code, report = explore("provision", "--max-runs=0", "-ojson", before=slow_down)
+
+    assert code == 0, report
+    assert outcomes(report) == {"without faults": "passed"}
+
+
+def test_watches_are_discovered_and_delayed(explore: Explore) -> None:
+    code, report = explore("provision", "--kind=delayed-watch", "-ojson", faults=Faults.API)
+
+    assert code == 0, report
+    runs = {run["fault"]: run for run in json.loads(report)["runs"]}
+    delayed = runs["csi-provisioner/watch/persistentvolumeclaims:1:delayed-watch"]
+    assert delayed["outcome"] == "passed"
+    assert delayed["seconds"] >= 2, "the claim cannot bind before its event arrives"
+
+
+def test_provisioner_sees_each_fault_of_a_write_and_recovers(
+    explore: Explore, environment: DriverEnvironment
+) -> None:
+    faults = [
+        "csi-provisioner/create/persistentvolumes:1:failed-write",
+        "csi-provisioner/create/persistentvolumes:1:lost-write",
+        "csi-provisioner/update/persistentvolumeclaims:1:conflicting-write",
+    ]
+
+    code, report = explore("clone", *(f"--only={f}" for f in faults), "-ojson", faults=Faults.API)
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
+    log = environment.sidecars[-1].process.log.read_text()
+    for text in ("injected fault", "already exists", "the object has been modified"):
+        assert text in log
+
+
+def test_sidecars_start_while_the_driver_is_slow_or_unavailable(explore: Explore) -> None:
+    code, report = explore("provision", "-ojson", faults=Faults.STARTUP)
+
+    assert code == 0, report
+    assert outcomes(report)["csi-provisioner/start:1:slow-driver"] == "passed"
+    assert outcomes(report)["csi-provisioner/start:1:unavailable-driver"] == "passed"
+
+
+def test_pod_moves_on_when_its_selected_node_is_deleted(explore: Explore) -> None:
+    faults = ["CreateVolume:1:delete-node-before", "CreateVolume:1:recreate-node-timeout"]
+
+    code, report = explore(
+        "topology", *(f"--only={fault}" for fault in faults), "-ojson", faults=Faults.ACTIONS
+    )
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
 
 
 def test_reproduce_command_passes_its_options_through_make_unchanged(

@@ -50,6 +50,11 @@ class Cluster:
         """The administrator's kubeconfig."""
         return self._plane.kubeconfig
 
+    @property
+    def key_file(self) -> Path:
+        """The key of the API server's certificate, which is valid for any port on loopback."""
+        return self._plane.key_file
+
     def kubectl_command(self, *arguments: str) -> list[str]:
         return self.programs.command("kubectl", f"--kubeconfig={self.kubeconfig}", *arguments)
 

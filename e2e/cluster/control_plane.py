@@ -44,6 +44,7 @@ class ControlPlane:
             ca_file=self._certificates / "apiserver.crt",
             token=secrets.token_hex(16),
         )
+        self.key_file = self._certificates / "apiserver.key"
         self.kubeconfig = directory / "admin.kubeconfig"
         self.gateway = Gateway(directory, port)
 
@@ -74,7 +75,7 @@ class ControlPlane:
         tokens.chmod(0o600)
         # The API server generates this TLS key before it reads the ServiceAccount signing key,
         # so the same file can serve as both.
-        key = self._certificates / "apiserver.key"
+        key = self.key_file
         self.api_server = self._start(
             "kube-apiserver",
             *gate_flags(gate),
@@ -112,7 +113,7 @@ class ControlPlane:
             f"--root-ca-file={self.api_access.ca_file}",
             # The built-in RBAC roles are bound to one ServiceAccount per controller.
             "--use-service-account-credentials=true",
-            f"--service-account-private-key-file={self._certificates / 'apiserver.key'}",
+            f"--service-account-private-key-file={self.key_file}",
             "--leader-elect=false",
             "--secure-port=0",
             "--v=2",

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from e2e.cluster import snapshots
 from e2e.cluster.control_plane import ControlPlane
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
@@ -60,7 +61,8 @@ class DriverEnvironment:
         self.real = RealNodes(
             self.directory / "m", self.kubelets, run, plane, programs, self.processes
         )
-        self._kubeconfigs = sidecar_kubeconfigs
+        self.kubeconfigs = dict(sidecar_kubeconfigs)
+        """The kubeconfig that each sidecar starts with."""
         self._attacher_socket: Path | None = None
         self.socket = self.directory / "csi.sock"
         """The controller socket that sidecars connect to."""
@@ -132,7 +134,8 @@ class DriverEnvironment:
             previous.stop()
             self.sidecars.remove(previous)
         socket = (self._attacher_socket if name == "csi-attacher" else None) or self.socket
-        flags = [f"--kubeconfig={self._kubeconfigs[name]}", f"--csi-address={socket}", *flags]
+        address = [] if name == snapshots.CONTROLLER else [f"--csi-address={socket}"]
+        flags = [f"--kubeconfig={self.kubeconfigs[name]}", *address, *flags]
         if name == NODE_INFO_SIDECAR:
             command = [sys.executable, "-m", "mockdriver", name, *flags]
         else:
@@ -175,16 +178,13 @@ class DriverEnvironment:
         letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
         return self.node_names.get(instance) or f"{self.name}-on-{letters[-40:]}".rstrip("-")
 
-    def restart_exited(self, *, killed_nodes: bool = False) -> None:
+    def restart_exited(self) -> None:
         """Restart the driver and the sidecars if they have exited, as a kubelet would.
 
-        If `killed_nodes` is true, also restart the nodes that another process has killed.
         Raises UnexpectedExit if another process has exited, or after too many restarts.
         """
         exited = self.processes.unexpected_exits()  # A later exit is left to the next call.
-        restartable: list[MockDriver | Sidecar | Node | None] = [self._driver, *self.sidecars]
-        if killed_nodes:
-            restartable += [node for node in self.nodes if node.process.killed_by_another_process]
+        restartable: list[MockDriver | Sidecar | None] = [self._driver, *self.sidecars]
         for started in restartable:
             if started and started.process in exited and self._restarts_left:
                 if not started.process.killed_by_another_process:

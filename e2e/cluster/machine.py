@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from e2e.cluster import cgroups, linux
+from e2e.cluster.exits import Exit
 
 API_ADDRESS = "10.0.0.1"
 """The cluster IP of the `kubernetes` Service.
@@ -148,9 +149,9 @@ def _keep_running(services: Mapping[str, list[str]]) -> None:
         name = running.pop(process, None)
         if name is None:
             continue
+        print(Exit(name, os.waitstatus_to_exitcode(status)).log_line(), end="", flush=True)
         exits[name] = 0 if os.WIFSIGNALED(status) else exits[name] + 1
         if exits[name] == _MAX_EXITS:
-            print(f"{name} ended with {os.WEXITSTATUS(status)}", flush=True)
             return
         time.sleep(0.5)
         running[_start(services[name])] = name

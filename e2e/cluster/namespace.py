@@ -7,6 +7,7 @@ from typing import Any
 
 from e2e.cluster.api import Api
 from e2e.cluster.waiting import wait_until
+from e2e.objects.events import event_lines
 from e2e.objects.kinds import (
     ATTACHMENT,
     CLAIM,
@@ -168,15 +169,7 @@ class Namespace:
 
     def events(self) -> list[str]:
         """Return one line per Event in the namespace, oldest first, for failure reports."""
-        events = sorted(
-            self.api.all(EVENT, self.name),
-            key=lambda event: str(event.get("lastTimestamp") or event.get("eventTime")),
-        )
-        return [
-            f"{event['involvedObject']['kind']} {event['involvedObject'].get('name')}: "
-            f"{event.get('reason')}: {event.get('message')}"
-            for event in events
-        ]
+        return event_lines(self.api.all(EVENT, self.name))
 
     def clean_up(self) -> None:
         """Force-delete the test's objects. Stop the kubelets, sidecars and driver first."""

@@ -6,16 +6,20 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 import psutil
 
+from e2e.cluster.exits import Exit
 from e2e.cluster.signals import signals_blocked
 from e2e.cluster.waiting import wait_until
 
 STOP_SECONDS = 10.0
 """The grace period between SIGTERM and SIGKILL."""
+
+_RESTART_SECONDS = 1.0
 
 _EXIT_WITH_PARENT = Path(__file__).with_name("exit_with_parent.py")
 
@@ -39,19 +43,32 @@ class Process:
     ) -> None:
         self.name = name
         self.log = log
-        with log.open("ab") as output:
+        self._command = command
+        self._variables = without_cluster_variables(os.environ if variables is None else variables)
+        self._start()
+
+    def _start(self) -> None:
+        with self.log.open("ab") as output:
             self._popen = subprocess.Popen(  # noqa: S603  (the commands come from the tests)
                 [
                     *(sys.executable, "-I", "-S", str(_EXIT_WITH_PARENT), str(os.getpid())),
-                    *command,
+                    *self._command,
                 ],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
                 start_new_session=True,
-                env=without_cluster_variables(os.environ if variables is None else variables),
+                env=self._variables,
             )
+        self._started = time.monotonic()
         self._exit_expected = False
+
+    def restart(self) -> None:
+        """Note the exit in the log, and run the command again, at most once per second."""
+        with self.log.open("a", encoding="utf-8") as output:
+            output.write(Exit(self.name, self._popen.wait()).log_line())
+        time.sleep(max(0.0, self._started + _RESTART_SECONDS - time.monotonic()))
+        self._start()
 
     @property
     def pid(self) -> int:
@@ -118,7 +135,7 @@ class Processes:
     ) -> Process:
         """Start `command`, and append its output to `name`.log.
 
-        Call this from the main thread: the kernel kills the child when the starting thread exits.
+        The kernel kills the child when the calling thread exits.
         """
         self.logs.mkdir(parents=True, exist_ok=True)
         process = Process(name, command, self.logs / f"{name}.log", variables)

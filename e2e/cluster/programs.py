@@ -7,6 +7,8 @@ versions that `make kubernetes` builds.
 from __future__ import annotations
 
 import os
+import re
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -79,6 +81,13 @@ class Programs:
         if name == "csi-attacher" and self.attacher is not None:
             return [str(self.attacher), *gate_flags(self.gate), *flags, *self._extra_flags(name)]
         return [str(self._find(name)), *flags, *self._extra_flags(name)]
+
+    def supported_flags(self, name: str, *flags: str) -> list[str]:
+        """Return those of the flags that the program's help lists. Older builds may lack some."""
+        command = [self.command(name)[0], "--help"]
+        result = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+        listed = re.findall(r"^\s*--?([\w-]+)", result.stdout + result.stderr, re.MULTILINE)
+        return [flag for flag in flags if flag.lstrip("-").partition("=")[0] in listed]
 
     def _find(self, name: str) -> Path:
         directories = list(self.directories)

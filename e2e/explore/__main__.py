@@ -1,24 +1,20 @@
 """Run workloads on real orchestrators under `mockdriver explore`. This is `make explore`.
 
-Options after `--` go to `mockdriver explore`, such as `-- --only=CreateVolume:1:timeout`. Each
-workload gets its own `mockdriver explore` process, and this program exits with the highest of their
-exit codes.
+Options after `--` go to `mockdriver explore`, such as `-- --only=CreateVolume:1:timeout`. The exit
+code is 2 if a workload could not be explored, 1 for a finding that is not in
+e2e/explore/known-findings.yaml, and otherwise 0.
 """
 
-# ruff: noqa: S603, T201 - a command-line program that runs other programs
+# ruff: noqa: T201 - a command-line program
 
 from __future__ import annotations
 
 import argparse
-import shutil
-import subprocess
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from e2e.cluster.cluster import running_cluster
-from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import UnexpectedExit
 from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.run_directory import run_directory
@@ -26,42 +22,58 @@ from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import nomad
 from e2e.explore.actions import ACTIONS
-from e2e.explore.kubernetes_setup import (
-    DEFAULT_EXPLORATIONS,
-    EXPLORATIONS,
-    explore_command,
-    prepare,
-    wait_and_restart,
-)
+from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults
+from e2e.explore.kubernetes_session import Session
 from e2e.explore.nomad import CANNOT_EXPLORE
 from e2e.explore.reproduction import reproduce_option
+from e2e.prepare import prepare_explore
+from tools import go_programs, real_node
 from tools.bootstrap import CACHE
-from tools.real_node import unavailable_reason
 
 NOMAD = "nomad"
-INTERRUPTED = 130
+FOUND, INTERRUPTED = 1, 130
+
+KNOWN_FINDINGS = Path(__file__).with_name("known-findings.yaml")
 
 
 def main(arguments: list[str]) -> int:
     split = arguments.index("--") if "--" in arguments else len(arguments)
     options, explore_options = _parse(arguments[:split]), arguments[split + 1 :]
+    names = [name for name in options.names if name != NOMAD]
+    if names:
+        real_nodes = any(EXPLORATIONS[name].real_nodes for name in names)
+        prepare_explore(Programs.from_environment(), real_nodes=real_nodes)
+    if Faults.API in options.families:
+        go_programs.program("api-proxy")
     handle_termination_signals()
-    codes = []
+    codes: dict[str, int] = {}
     try:
-        if names := [name for name in options.names if name != NOMAD]:
-            codes += _explore_kubernetes(
-                names, options.findings, explore_options, with_actions=options.actions
-            )
+        for faults in options.families if names else ():
+            codes |= _explore_kubernetes(names, faults, options, explore_options)
         if NOMAD in options.names:
+            own = _workload_options(NOMAD, Faults.ERRORS, options, explore_options)
             findings = f"--findings={options.findings / NOMAD}"
-            reproduce = reproduce_option([NOMAD], explore_options)
-            codes.append(nomad.explore([findings, reproduce, *explore_options]))
+            codes[NOMAD] = nomad.explore([findings, f"--workload={NOMAD}", *own])
     except (UnexpectedExit, WaitTimeout, ProgramNotFound) as error:
         print(f"explore: {error}", file=sys.stderr)
         return CANNOT_EXPLORE
     except KeyboardInterrupt:
         return INTERRUPTED
-    return max(code if code >= 0 else CANNOT_EXPLORE for code in codes)
+    return summarize(codes)
+
+
+def summarize(codes: Mapping[str, int]) -> int:
+    """Print which explorations failed, given their exit codes, and return this program's."""
+    found = [name for name, code in codes.items() if code == FOUND]
+    unexplored = [name for name, code in codes.items() if code not in (0, FOUND)]
+    print()
+    if found:
+        print(f"New findings in: {', '.join(found)}")
+    if unexplored:
+        print(f"Could not explore: {', '.join(unexplored)}")
+    if not found and not unexplored:
+        print("No new findings")
+    return CANNOT_EXPLORE if unexplored else FOUND if found else 0
 
 
 def _parse(arguments: Sequence[str]) -> argparse.Namespace:
@@ -71,12 +83,19 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument(
         "names", nargs="*", metavar="NAME", help=f"one of {allowed} (default: {default})"
     )
-    parser.add_argument(
-        "--actions",
-        action="store_true",
-        help="instead of injecting errors, act while each call is held, and also report stuck "
-        f"objects. The actions are {', '.join(ACTIONS)}",
+    families = parser.add_mutually_exclusive_group()
+    for faults, text in _FAULT_OPTIONS.items():
+        families.add_argument(
+            f"--{faults}", dest="families", action="store_const", const=[faults], help=text
+        )
+    families.add_argument(
+        "--everything",
+        dest="families",
+        action="store_const",
+        const=list(Faults),
+        help="run each family of faults in turn, by default on all Kubernetes workloads",
     )
+    parser.add_argument("--no-known", action="store_true", help="report known findings too")
     parser.add_argument(
         "--findings",
         type=Path,
@@ -84,65 +103,64 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="DIRECTORY",
         help="save reports and findings here (default: .cache/findings)",
     )
-    options = parser.parse_args(arguments)
-    options.names = list(dict.fromkeys(options.names or DEFAULT_EXPLORATIONS))
-    if options.actions and NOMAD in options.names:
-        parser.error(f"--actions applies only to Kubernetes workloads, not to {NOMAD}")
+    parser.set_defaults(families=[Faults.ERRORS])
+    options = parser.parse_intermixed_args(arguments)
+    default_names = EXPLORATIONS if len(options.families) > 1 else DEFAULT_EXPLORATIONS
+    options.names = list(dict.fromkeys(options.names or default_names))
+    if options.families != [Faults.ERRORS] and NOMAD in options.names:
+        parser.error(f"{NOMAD} supports only injected errors; omit the option that selects others")
     for name in options.names:
         if name != NOMAD and name not in EXPLORATIONS:
             parser.error(f"NAME is {name!r}; it must be one of {allowed}")
-        if name != NOMAD and EXPLORATIONS[name].nodes and (reason := unavailable_reason()):
-            parser.error(f"{name} needs real nodes: {reason}")
+    if real := [name for name in options.names if name != NOMAD and EXPLORATIONS[name].real_nodes]:
+        real_node.install_packages()
+        if reason := real_node.unavailable_reason():
+            parser.error(f"{real[0]} needs real nodes: {reason}")
     return options
 
 
+_FAULT_OPTIONS = {
+    Faults.ACTIONS: f"inject no errors, but act while each call is held: {', '.join(ACTIONS)}",
+    Faults.API: "delay each watch of each sidecar, and make each write fail, time out or conflict",
+    Faults.STARTUP: "restart each sidecar while the whole driver is slow or unavailable",
+}
+
+
 def _explore_kubernetes(
-    names: Sequence[str], findings: Path, options: Sequence[str], *, with_actions: bool
-) -> list[int]:
-    """Explore in parallel, with one driver each. The workloads spend most of their time waiting."""
+    names: Sequence[str],
+    faults: Faults,
+    options: argparse.Namespace,
+    explore_options: Sequence[str],
+) -> Mapping[str, int]:
+    def workload_options(name: str) -> list[str]:
+        return _workload_options(name, faults, options, explore_options)
+
+    is_one_of_several = len(options.families) > 1
+    findings = options.findings / faults if is_one_of_several else options.findings
+    if is_one_of_several:
+        print(f"\n=== {faults}", flush=True)
     with (
         run_directory() as directory,
         running_cluster(directory, Programs.from_environment()) as cluster,
-        ExitStack() as stack,
     ):
-        # Prepare every environment before starting any workload. Starting nodes is CPU-intensive,
-        # and would make running workloads time out.
-        environments = [stack.enter_context(cluster.driver_environment(name)) for name in names]
-        for environment in environments:
-            prepare(cluster, environment, environment.name, with_actions=with_actions)
-        processes = {}
-        for name, environment in zip(names, environments, strict=True):
-            own = [
-                f"--findings={findings / name}",
-                reproduce_option([name, *(["--actions"] if with_actions else [])], options),
-            ]
-            command = explore_command(
-                cluster, environment, name, [*own, *options], with_actions=with_actions
-            )
-            processes[name] = stack.enter_context(_exploring(command, environment, findings / name))
-        for name, process in processes.items():
-            wait_and_restart(process, environments if with_actions else ())
-            report = (findings / name / "report.txt").read_text(encoding="utf-8")
-            print(f"\n{name}:\n{report}", end="", flush=True)
-        return [process.returncode for process in processes.values()]
+        codes = Session(cluster, faults, findings, workload_options).explore(names)
+    return {" ".join(_arguments(name, faults)): code for name, code in codes.items()}
 
 
-@contextmanager
-def _exploring(
-    command: Sequence[str], environment: DriverEnvironment, findings: Path
-) -> Iterator[subprocess.Popen[bytes]]:
-    """Run the command during the block, and then save the logs of the sidecars and nodes."""
-    (findings / "logs").mkdir(parents=True, exist_ok=True)
-    report = findings / "report.txt"
-    with report.open("wb") as output:
-        print(f"{environment.name}: writing progress to {report}", flush=True)
-        with subprocess.Popen(command, stdout=output, stderr=output) as process:
-            try:
-                yield process
-            finally:
-                process.terminate()
-                for log in environment.processes.logs.glob("*.log"):
-                    shutil.copy(log, findings / "logs")
+def _arguments(name: str, faults: Faults) -> list[str]:
+    return [name] if faults is Faults.ERRORS else [name, f"--{faults}"]
+
+
+def _workload_options(
+    name: str, faults: Faults, options: argparse.Namespace, explore_options: Sequence[str]
+) -> list[str]:
+    """Add the known findings and the reproduce command to the user's `explore_options`."""
+    arguments = _arguments(name, faults)
+    given = {option.partition("=")[0] for option in explore_options}
+    known = [] if given & {"--known", "--write-known"} else [f"--known={KNOWN_FINDINGS}"]
+    if options.no_known:
+        arguments, known = [*arguments, "--no-known"], []
+    return [*known, reproduce_option(arguments, explore_options), *explore_options]
 
 
 if __name__ == "__main__":

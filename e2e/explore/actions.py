@@ -1,6 +1,6 @@
 """Disturb a workload while a CSI call is held: `python -m e2e.explore.actions NAME NAMESPACE`.
 
-`mockdriver explore --while-held` runs these actions. They apply to every workload and every RPC.
+`mockdriver explore --while-held` runs these actions. They apply to every RPC.
 """
 
 from __future__ import annotations
@@ -10,19 +10,17 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from pathlib import Path
-
-import psutil
 
 from e2e.cluster.api import Api
-from e2e.cluster.processes import command_lines
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from e2e.cluster.waiting import WaitTimeout, wait_until
-from e2e.explore.run_record import RunRecord, environment_directory, run_record
-from e2e.explore.workload_objects import PATIENCE_SECONDS, connect
-from e2e.objects.kinds import KINDS
+from e2e.explore import components
+from e2e.explore.current_run import connect, node_names
+from e2e.explore.patience import slowdown
+from e2e.explore.run_record import RunRecord, run_record
+from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE
 
-_REACTION_SECONDS = PATIENCE_SECONDS / 10
+_REACTION_SECONDS = 3.0
 """How long controllers get to react to a deletion that a finalizer keeps from finishing."""
 
 _SIDECARS = {
@@ -35,8 +33,6 @@ _SIDECARS = {
     "ControllerGetNodeInfo": [NODE_INFO_SIDECAR, "csi-attacher"],
 }
 """The possible callers of each controller RPC. The first one that is running made the call."""
-
-_KUBELETS = ("kubelet", "hollownode")
 
 
 def delete_workload(api: Api, namespace: str, record: RunRecord) -> None:
@@ -52,6 +48,22 @@ def delete_sources(api: Api, namespace: str, record: RunRecord) -> None:
     _delete(api, namespace, sources)
 
 
+def delete_node(api: Api, namespace: str, record: RunRecord) -> str:
+    """Delete the node that the scheduler has selected for the first claim, and return its name."""
+    claim = api.get(CLAIM, record.created[0][1], namespace)
+    node = str(claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"])
+    api.delete(NODE, node)
+    wait_until(lambda: api.find(CSI_NODE, node) is None, f"the CSINode of {node} is gone")
+    return node
+
+
+def recreate_node(api: Api, namespace: str, record: RunRecord) -> None:
+    """Delete the selected node, and restart its kubelet, which registers it under the same name."""
+    node = delete_node(api, namespace, record)
+    (instance,) = (instance for instance, name in node_names().items() if name == node)
+    components.kill_kubelet(instance, record)
+
+
 def _delete(api: Api, namespace: str, objects: Sequence[tuple[str, str]]) -> None:
     for kind, name in reversed(objects):
         api.delete(KINDS[kind], name, namespace)
@@ -59,37 +71,25 @@ def _delete(api: Api, namespace: str, objects: Sequence[tuple[str, str]]) -> Non
         wait_until(
             lambda: not any(api.find(KINDS[kind], name, namespace) for kind, name in objects),
             "the objects are gone",
-            _REACTION_SECONDS,
+            _REACTION_SECONDS * slowdown(),
         )
 
 
-def kill_caller() -> None:
+def kill_caller(record: RunRecord) -> None:
     """Send SIGKILL to the kubelet or sidecar that made the held call. The cluster restarts it."""
-    rpc, directory = os.environ["MOCKDRIVER_HELD_RPC"], environment_directory()
+    rpc = os.environ["MOCKDRIVER_HELD_RPC"]
     if rpc.startswith("Node"):
-        root = directory / "k" / os.environ["MOCKDRIVER_HELD_NODE"]
-        callers = _processes(_KUBELETS, f"*-root-dir={root}")
-    else:
-        (names,) = (names for pattern, names in _SIDECARS.items() if fnmatchcase(rpc, pattern))
-        callers = _processes(names, f"--csi-address={directory}/*")
-    if not callers:
+        components.kill_kubelet(os.environ["MOCKDRIVER_HELD_NODE"], record)
+        return
+    (names,) = (names for pattern, names in _SIDECARS.items() if fnmatchcase(rpc, pattern))
+    running = components.sidecars()
+    caller = next((name for name in names if name in running), None)
+    if caller is None:
         raise SystemExit(f"the caller of {rpc} is not running")
-    callers[0].kill()
+    components.kill(caller, running[caller], record)
 
 
-def _processes(programs: Sequence[str], flag: str) -> list[psutil.Process]:
-    """Return the processes that run one of the programs with a flag that matches the pattern."""
-    running = list(command_lines())
-    return [
-        process
-        for program in programs
-        for process, command in running
-        if program in (Path(command[0]).name, *command[3:4])  # PROGRAM, or python -m MODULE PROGRAM
-        and any(fnmatchcase(word, flag) for word in command)
-    ]
-
-
-_Deletion = Callable[[Api, str, RunRecord], None]
+_Deletion = Callable[[Api, str, RunRecord], object]
 
 ACTIONS: Mapping[str, tuple[_Deletion | None, bool]] = {
     "delete-workload": (delete_workload, False),
@@ -97,11 +97,19 @@ ACTIONS: Mapping[str, tuple[_Deletion | None, bool]] = {
     "kill-caller": (None, True),
     "delete-workload-and-kill": (delete_workload, True),
     "delete-sources-and-kill": (delete_sources, True),
+    "delete-node": (delete_node, False),
+    "delete-node-and-kill": (delete_node, True),
+    "recreate-node": (recreate_node, False),
 }
 """What each action deletes, and whether it then kills the caller.
 
 The deletion comes first, so that the restarted caller is certain to see it.
 """
+
+
+def names(*, selects_node: bool) -> list[str]:
+    """Return the actions for a workload, depending on whether its claim has a selected node."""
+    return [name for name in ACTIONS if selects_node or "node" not in name]
 
 
 def main() -> None:
@@ -115,7 +123,7 @@ def main() -> None:
         if delete is not None:
             delete(connect(), options.namespace, record)
         if kills:
-            kill_caller()
+            kill_caller(record)
 
 
 if __name__ == "__main__":

@@ -2,119 +2,134 @@
 
 from __future__ import annotations
 
-import os
+import json
 import shlex
-import subprocess
 import sys
-import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from pathlib import Path
 from types import ModuleType
-from typing import NamedTuple
 
+from e2e.cluster import snapshots
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.explore import actions, kubernetes_workloads, stuck_objects
+from e2e.cluster.waiting import wait_until
+from e2e.explore import (
+    actions,
+    api_faults,
+    evidence,
+    fork_server,
+    kubernetes_workloads,
+    settling,
+    startup_faults,
+)
+from e2e.explore.current_run import NODES_VARIABLE
+from e2e.explore.explorations import EXPLORATIONS, SCENARIO, Exploration, Faults
 from e2e.explore.run_record import DIRECTORY_VARIABLE
-from e2e.explore.workload_objects import PATIENCE_VARIABLE
-from e2e.objects.kinds import CRD, GROUP_CLASS, SNAPSHOT_CLASS
+from e2e.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
 from e2e.objects.volumes import csi_driver, storage_class
+from mockdriver.explore.kinds import DEFAULT_KINDS
+from tools import go_programs
 
-SCENARIO = """
-scenario: explore
-cloud:
-  instance_types: {t: {slots: 64}}
-  instances: [{id: i-1, type: t}, {id: i-2, type: t}]
-"""
-
-
-class Exploration(NamedTuple):
-    """The setup for one workload in kubernetes_workloads.py.
-
-    `rpcs` are patterns for the RPCs that get faults, unless the user passes --rpc. `nodes` are the
-    instances that need real nodes. csi-provisioner always runs, and csi-attacher runs if `nodes` is
-    not empty. `sidecars` lists any additional sidecars. `snapshots` starts the snapshot controller
-    and csi-snapshotter. `driver_flags` go to `mockdriver serve`. `inline` lets pods use the driver
-    for inline volumes.
-    """
-
-    rpcs: Sequence[str]
-    nodes: Sequence[str] = ()
-    sidecars: Sequence[str] = ()
-    snapshots: bool = False
-    driver_flags: Sequence[str] = ()
-    inline: bool = False
-
-
-DEFAULT_EXPLORATIONS: Mapping[str, Exploration] = {
-    "provision": Exploration(["*"]),
-    "mount": Exploration(["Node*Volume"], ["i-1"]),
-    "move": Exploration(["ControllerUnpublishVolume"], ["i-1", "i-2"]),
-    "block": Exploration(["ControllerPublishVolume", "Node*Volume"], ["i-1"]),
-    "expand": Exploration(["*ExpandVolume"], ["i-1"], ["csi-resizer"]),
-    "snapshot": Exploration(["*Snapshot"], snapshots=True),
-    "restore": Exploration(["CreateVolume"], snapshots=True),
-    "clone": Exploration(["CreateVolume", "DeleteVolume"]),
-    "register": Exploration(["ControllerGetNodeInfo", "NodeGetInfo"]),
-}
-"""The workloads that run if the user names none."""
-
-_OFFLINE = ("--capability=ONLINE=off", "--capability=OFFLINE=on")
-
-EXPLORATIONS: Mapping[str, Exploration] = {
-    **DEFAULT_EXPLORATIONS,
-    "group": Exploration(["*GroupSnapshot"], snapshots=True),
-    "modify": Exploration(["ControllerModifyVolume"], sidecars=["csi-resizer"]),
-    "offline": Exploration(["*ExpandVolume"], ["i-1"], ["csi-resizer"], driver_flags=_OFFLINE),
-    "inline": Exploration(["Node*Volume"], ["i-1"], inline=True),
-    "shared": Exploration(["Node*ublishVolume"], ["i-1"]),
-}
-
-_INLINE_SPEC = {"volumeLifecycleModes": ["Persistent", "Ephemeral"], "podInfoOnMount": True}
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
 """Limits the sidecars' backoff, so that a pending retry is not mistaken for a leak."""
 
-_ACTION_FLAGS = ("--timeout=1m",)
+_SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
+"""Lets csi-provisioner remove its leftover finalizers within a run, instead of after 5 minutes."""
+
+_ACTION_FLAGS = ("--timeout=2m",)
 """Keeps a sidecar from giving up on a held call while a slow action runs."""
 
-_ACTION_PATIENCE_SECONDS = 30
-"""A step must also outlast the restart of a kubelet."""
+_FORK_CLIENT = str(Path(__file__).with_name("fork_client.py"))
 
-_POLL_SECONDS = 0.2
+_CUSTOM_KINDS = {Faults.API: api_faults.KINDS, Faults.STARTUP: startup_faults.KINDS}
+
+
+def prepare_snapshots(cluster: Cluster, faults: Faults) -> None:
+    """Install the snapshot CRDs, and the snapshot-controller that all workloads share.
+
+    An API fault in a shared controller would disturb the other workloads. With those faults, each
+    workload starts its own instead, so only one workload with snapshots can run at a time.
+    """
+    if faults is Faults.API:
+        snapshots.create_snapshot_crds(cluster.api)
+    else:
+        cluster.start_snapshot_controller(_RETRY_FLAGS)
 
 
 def prepare(
-    cluster: Cluster, environment: DriverEnvironment, name: str, *, with_actions: bool = False
+    cluster: Cluster, environment: DriverEnvironment, name: str, faults: Faults = Faults.ERRORS
 ) -> None:
-    """Start the driver, nodes and sidecars that the workload `name` needs.
+    """Start the driver, nodes and sidecars that the workload `name` needs, and create its classes.
 
-    Also creates its CSIDriver, its StorageClass and, if needed, its snapshot classes.
+    A workload with snapshots needs `prepare_snapshots` first.
     """
-    exploration, driver = EXPLORATIONS[name], environment.driver_name
-    environment.namespace.create(csi_driver(driver, **_INLINE_SPEC if exploration.inline else {}))
-    environment.namespace.create(storage_class(environment.name, driver=driver, wait=False))
-    if exploration.nodes:
+    exploration = EXPLORATIONS[name]
+    modules = [module.__name__ for module in (kubernetes_workloads, actions, settling)]
+    server = [sys.executable, "-m", fork_server.__name__, str(_fork_socket(environment)), *modules]
+    environment.processes.start("fork-server", server)
+    _create_classes(environment, exploration)
+    if exploration.real_nodes:
         environment.start_real_nodes(exploration.nodes)
     scenario = environment.directory / "scenario.yaml"
     scenario.write_text(SCENARIO, encoding="utf-8")
-    environment.start_driver(scenario, exploration.driver_flags)
-    if not exploration.nodes:
-        environment.start_nodes(["i-1"])  # The provisioner takes the topology from a node.
-    flags = [*_RETRY_FLAGS, *(_ACTION_FLAGS if with_actions else ())]
-    attacher = ["csi-attacher"] if exploration.nodes else []
-    for sidecar in ("csi-provisioner", *attacher, *exploration.sidecars):
+    environment.start_driver(scenario, exploration.driver_flags, node_info=False, registered=False)
+    if faults is Faults.API:
+        _start_api_proxy(cluster, environment)
+    _start_sidecars(cluster, environment, exploration, faults)
+    if not exploration.real_nodes:
+        environment.start_nodes(exploration.nodes, registered=False)
+    for node in environment.nodes:
+        node.wait_until_registered(environment.driver_name)
+    wait_until(_fork_socket(environment).exists, "the fork server is listening")
+    _follow_logs(cluster, environment, exploration)
+
+
+def _fork_socket(environment: DriverEnvironment) -> Path:
+    return environment.directory / "fork.sock"
+
+
+def _create_classes(environment: DriverEnvironment, exploration: Exploration) -> None:
+    name, driver = environment.name, environment.driver_name
+    environment.namespace.create(csi_driver(driver, **exploration.driver_spec))
+    environment.namespace.create(
+        storage_class(name, driver=driver, wait=exploration.waits_for_consumer)
+    )
+    for kind in (SNAPSHOT_CLASS, GROUP_CLASS) if exploration.has_snapshots else ():
+        environment.namespace.create(kind.manifest(name, driver=driver, deletionPolicy="Delete"))
+
+
+def _start_api_proxy(cluster: Cluster, environment: DriverEnvironment) -> None:
+    directory = environment.directory
+    flags = api_faults.proxy_flags(directory, cluster.kubeconfig, cluster.key_file)
+    environment.processes.start("api-proxy", [str(go_programs.program("api-proxy")), *flags])
+    environment.kubeconfigs = api_faults.proxied_kubeconfigs(directory, environment.kubeconfigs)
+
+
+def _start_sidecars(
+    cluster: Cluster, environment: DriverEnvironment, exploration: Exploration, faults: Faults
+) -> None:
+    flags = [*_RETRY_FLAGS, *(_ACTION_FLAGS if faults is Faults.ACTIONS else ())]
+    if environment.gate:
+        environment.start_node_info(flags)
+    sweep = []
+    if exploration.has_snapshots:
+        sweep = cluster.programs.supported_flags("csi-provisioner", _SWEEP_FLAG)
+    environment.start_sidecar("csi-provisioner", [*flags, *sweep])
+    for sidecar in exploration.sidecars:
         environment.start_sidecar(sidecar, flags)
-    if exploration.snapshots:
-        _start_snapshotter(cluster, environment)
+    if exploration.has_snapshots and faults is Faults.API:
+        environment.start_sidecar(snapshots.CONTROLLER, _RETRY_FLAGS)
 
 
-def _start_snapshotter(cluster: Cluster, environment: DriverEnvironment) -> None:
-    if cluster.api.find(CRD, "volumesnapshots.snapshot.storage.k8s.io") is None:
-        cluster.start_snapshot_controller(_RETRY_FLAGS)
-    for kind in (SNAPSHOT_CLASS, GROUP_CLASS):
-        environment.namespace.create(
-            kind.manifest(environment.name, driver=environment.driver_name, deletionPolicy="Delete")
-        )
-    environment.start_sidecar("csi-snapshotter", _RETRY_FLAGS)
+def _follow_logs(
+    cluster: Cluster, environment: DriverEnvironment, exploration: Exploration
+) -> None:
+    """Give the first run the sidecars' whole logs, so that it reports an exit at startup."""
+    sidecars = {sidecar.process.log for sidecar in environment.sidecars}
+    others = {*environment.processes.logs.glob("*.log"), *cluster.processes.logs.glob("*.log")}
+    if not exploration.has_snapshots:
+        others.discard(cluster.processes.logs / f"{snapshots.CONTROLLER}.log")
+    evidence.follow_logs(environment.directory, whole=sidecars, from_now=others - sidecars)
 
 
 def explore_command(
@@ -122,47 +137,50 @@ def explore_command(
     environment: DriverEnvironment,
     name: str,
     options: Sequence[str],
-    *,
-    with_actions: bool = False,
+    faults: Faults = Faults.ERRORS,
 ) -> list[str]:
     """Return the `mockdriver explore` command. `options` override the defaults."""
+
+    def command(module: ModuleType, *arguments: str) -> list[str]:
+        client = [sys.executable, "-I", "-S", _FORK_CLIENT, str(_fork_socket(environment))]
+        return [*client, module.__name__, *arguments, environment.name]
+
     given = {option.partition("=")[0] for option in options}
-    variables: dict[str, object] = {
+    variables = {
         "KUBECONFIG": cluster.kubeconfig,
-        "KUBELET_DIRECTORY": environment.nodes[0].directory,
         DIRECTORY_VARIABLE: environment.directory,
+        NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
     }
     defaults = [f"--rpc={rpc}" for rpc in EXPLORATIONS[name].rpcs if "--rpc" not in given]
-    if with_actions:
-        defaults += _action_options(environment.name)
-        defaults += [f"--kind={action}" for action in actions.ACTIONS if "--kind" not in given]
-    if with_actions and PATIENCE_VARIABLE not in os.environ:
-        variables[PATIENCE_VARIABLE] = _ACTION_PATIENCE_SECONDS
+    kinds: Sequence[str] = _CUSTOM_KINDS.get(faults, ())
+    defaults += [f"--custom-kind={kind}" for kind in kinds]
+    if faults is Faults.ACTIONS:
+        kinds = actions.names(selects_node=EXPLORATIONS[name].waits_for_consumer)
+        defaults += [f"--while-held={kind}={shlex.join(command(actions, kind))}" for kind in kinds]
+    elif faults is Faults.ERRORS and EXPLORATIONS[name].has_snapshots:
+        kinds = [*(kind.name for kind in DEFAULT_KINDS), "unready-snapshot"]
+    defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
     return [
         *("env", *(f"{variable}={value}" for variable, value in variables.items())),
         *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={environment.socket}"),
-        *("--strict", "--preset=kubernetes", "--settle=20s", "--timeout=5m"),
+        *(f"--workload={name}", "--strict", "--preset=kubernetes", "--timeout=15m"),
+        *(f"--settle-command={shlex.join(command(settling))}", "--settle=0s"),
         *defaults,
         *options,
-        *("--", sys.executable, "-m", kubernetes_workloads.__name__, name, environment.name),
+        *("--", *command(kubernetes_workloads, name)),
     ]
 
 
-def _action_options(namespace: str) -> list[str]:
-    def command(module: ModuleType, *arguments: str) -> str:
-        return shlex.join([sys.executable, "-m", module.__name__, *arguments, namespace])
+def restart_components(environment: DriverEnvironment) -> None:
+    """Restart the sidecars and hollow nodes that have exited, and note each exit in the log.
 
-    return [
-        *(f"--while-held={name}={command(actions, name)}" for name in actions.ACTIONS),
-        f"--check={command(stuck_objects)}",
-    ]
-
-
-def wait_and_restart(
-    exploration: subprocess.Popen[bytes], environments: Sequence[DriverEnvironment]
-) -> None:
-    """Wait for an exploration to end, and meanwhile restart the processes that actions kill."""
-    while exploration.poll() is None:
-        for environment in environments:
-            environment.restart_exited(killed_nodes=True)
-        time.sleep(_POLL_SECONDS)
+    A real node restarts its own kubelet. Raises UnexpectedExit if it or the driver has exited.
+    """
+    restartable = [sidecar.process for sidecar in environment.sidecars]
+    if not environment.real.started:
+        restartable += [node.process for node in environment.nodes]
+    for process in environment.processes.unexpected_exits():
+        if process in restartable:
+            process.restart()
+        else:
+            process.require_running()

@@ -1,25 +1,23 @@
 """Ordinary Kubernetes workloads: `python -m e2e.explore.kubernetes_workloads NAME NAMESPACE`.
 
-The workloads are unaware of the injected faults. Each creates objects with unique names, waits a
-limited time for each step, and deletes its objects. NAMESPACE is also the name of the StorageClass
-and the snapshot classes, and the value of the label that selects the workload's nodes.
+The workloads are unaware of the injected faults. Each creates objects with unique names, waits
+for each step while it makes progress, and deletes its objects. NAMESPACE is also the name of the
+StorageClass and the snapshot classes, and the value of the label that selects the workload's nodes.
 """
 
 from __future__ import annotations
 
 import argparse
-import os
-from contextlib import suppress
-from pathlib import Path
+import sys
 
-from e2e.cluster.waiting import wait_until
-from e2e.explore.workload_objects import PATIENCE_SECONDS, Cancelled, Objects, connect
-from e2e.objects.kinds import (
-    CLAIM,
-    CSI_NODE,
-    POD,
-    SNAPSHOT,
-)
+from e2e.cluster.api import ApiError
+from e2e.cluster.waiting import WaitTimeout
+from e2e.explore import agreement, api_faults, startup_faults
+from e2e.explore.components import kubelet_directory
+from e2e.explore.current_run import CurrentRun, current_run
+from e2e.explore.run_record import report_problem, run_record
+from e2e.explore.workload_objects import Cancelled, Objects
+from e2e.objects.kinds import CLAIM, CSI_NODE, NODE, POD, SNAPSHOT
 
 _EXPANDED = {"storage": "2Gi"}
 
@@ -94,6 +92,14 @@ def shared(objects: Objects) -> None:
     objects.running_pod(claim)
 
 
+def topology(objects: Objects) -> None:
+    """Let the scheduler select a node in the last node's zone, before the volume exists."""
+    node = list(objects.run.nodes.values())[-1]
+    labels = objects.api.get(NODE, node)["metadata"]["labels"]
+    keys = (objects.run.registration(node) or {})["topologyKeys"]
+    objects.running_pod_in(objects.claim(), {key: labels[key] for key in keys})
+
+
 def snapshot(objects: Objects) -> None:
     objects.ready_snapshot(objects.bound_claim())
 
@@ -114,27 +120,43 @@ def clone(objects: Objects) -> None:
 
 def register(objects: Objects) -> None:
     """Register the node plugin again, as after an upgrade, and wait for its volume limit."""
-    (socket,) = Path(os.environ["KUBELET_DIRECTORY"]).glob("plugins_registry/*.sock")
-    (node,) = objects.nodes()
+    ((instance, node),) = objects.run.nodes.items()
+    (socket,) = kubelet_directory(instance).glob("plugins_registry/*.sock")
     before = objects.api.get(CSI_NODE, node)["metadata"]["resourceVersion"]
 
     def has_new_limit() -> bool:
-        current = objects.api.get(CSI_NODE, node)
-        drivers = current["spec"].get("drivers") or ()
-        is_new = current["metadata"]["resourceVersion"] != before
-        return is_new and any("allocatable" in driver for driver in drivers)
+        is_new = objects.api.get(CSI_NODE, node)["metadata"]["resourceVersion"] != before
+        return is_new and "allocatable" in (objects.run.registration(node) or {})
 
     socket.unlink()  # The kubelet unregisters the plugin, which then recreates its socket.
-    wait_until(has_new_limit, f"{node} has a volume limit again", PATIENCE_SECONDS)
+    objects.wait_for_step(CSI_NODE, node, "has a limit", has_new_limit)
 
 
 WORKLOADS = {
     workload.__name__: workload
     for workload in (
         *(provision, mount, move, block, expand, snapshot, restore, clone, register),
-        *(group, modify, offline, inline, shared),
+        *(group, modify, offline, inline, shared, topology),
     )
 }
+
+
+def _run(name: str, run: CurrentRun) -> None:
+    api_faults.begin()
+    startup_faults.begin(run)
+    with Objects(run) as objects:
+        try:
+            WORKLOADS[name](objects)
+            with run_record() as record:
+                is_whole = not (record.is_cancelled or record.has_lost_sources)
+            if is_whole:
+                agreement.check(run)
+        except Cancelled:
+            pass
+        except ApiError as error:
+            with run_record() as record:
+                if not (error.code == 404 and record.has_acted):  # The action deleted the object.
+                    raise
 
 
 def main() -> None:
@@ -142,8 +164,15 @@ def main() -> None:
     parser.add_argument("name", choices=WORKLOADS)
     parser.add_argument("namespace")
     options = parser.parse_args()
-    with Objects(connect(), options.namespace) as objects, suppress(Cancelled):
-        WORKLOADS[options.name](objects)
+    try:
+        with current_run(options.namespace) as run:
+            _run(options.name, run)
+    except WaitTimeout as error:
+        sys.exit(str(error))
+    except Exception as error:
+        # Otherwise, a run that tested nothing would count as one that failed cleanly.
+        report_problem("workload-error", repr(error))
+        raise
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from e2e.cluster.programs import (
     KUBERNETES_VARIABLE,
     PROGRAMS_VARIABLE,
 )
-from e2e.explore.workload_objects import PATIENCE_VARIABLE
+from e2e.explore.patience import PATIENCE_VARIABLE
 
 _VARIABLES = (
     KUBERNETES_VARIABLE,
@@ -24,8 +24,8 @@ _VARIABLES = (
     GATE_VARIABLE,
     PATIENCE_VARIABLE,
 )
-_SELECTING_OPTIONS = ("--only", "--max-runs", "--rpc", "--kind")
-"""The options that select the runs. The finding's own --only replaces them."""
+_SELECTING_OPTIONS = ("--only", "--max-runs", "--rpc", "--kind", "--write-known")
+"""The options that select the runs, which the finding's --only replaces, or that record them."""
 
 
 def reproduce_option(arguments: Sequence[str], options: Sequence[str]) -> str:

@@ -1,11 +1,11 @@
-"""The file through which a workload, the actions and the check share the state of one run."""
+"""The files through which a workload, the actions and the settling step share one run's state."""
 
 from __future__ import annotations
 
 import fcntl
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -18,6 +18,10 @@ DIRECTORY_VARIABLE = "MOCKDRIVER_E2E_DIRECTORY"
 class RunRecord:
     """What has happened in the current run."""
 
+    after: int = 0
+    """The sequence number of the last CSI call before the run."""
+    started: str = ""
+    """When the run started, in the format of an Event's timestamp."""
     created: list[tuple[str, str]] = field(default_factory=list)
     """The kind and name of each object that the workload created and still wants, oldest first."""
     has_acted: bool = False
@@ -25,12 +29,40 @@ class RunRecord:
     """Whether an action deleted the workload, which must then stop."""
     has_lost_sources: bool = False
     """Whether an action deleted sources. The workload finishes its step, but creates no more."""
-    stall: str = ""
-    """The step that the workload gave up on, although all of its objects still existed."""
+    killed: list[str] = field(default_factory=list)
+    """The name of each component that was killed on purpose."""
+    disconnected: list[str] = field(default_factory=list)
+    """The components whose driver was taken away on purpose. They may exit, but must recover."""
 
 
 def environment_directory() -> Path:
     return Path(os.environ[DIRECTORY_VARIABLE])
+
+
+def current_fault() -> str:
+    """Return the run's fault as TARGET:POSITION:KIND, or "" in a run without faults."""
+    return os.environ["MOCKDRIVER_RUN_FAULT"]
+
+
+def report_directory() -> Path:
+    """Return the directory that `mockdriver explore` reads after the run."""
+    return Path(os.environ["MOCKDRIVER_RUN_REPORT"])
+
+
+def report_problem(name: str, description: str) -> None:
+    """Make the run a finding. Known findings refer to `name`, so it must contain no IDs."""
+    with (report_directory() / "problems").open("a", encoding="utf-8") as file:
+        file.write(f"{name}: {' '.join(description.split())}\n")
+
+
+def offer_faults(names: Iterable[str]) -> None:
+    """Name faults outside CSI. `mockdriver explore` plans those of the run without faults."""
+    with (report_directory() / "faults").open("a", encoding="utf-8") as file:
+        file.writelines(f"{name}\n" for name in names)
+
+
+def report_fault_reached() -> None:
+    (report_directory() / "reached").touch()
 
 
 @contextmanager

@@ -2,36 +2,28 @@
 
 from __future__ import annotations
 
-import json
-import os
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
-from pathlib import Path
 
-from e2e.cluster.api import Api
-from e2e.cluster.namespace import ENVIRONMENT_LABEL
-from e2e.cluster.waiting import WaitTimeout, wait_until
-from e2e.explore.run_record import run_record
+from e2e.cluster.waiting import WaitTimeout
+from e2e.explore import evidence
+from e2e.explore.current_run import CurrentRun
+from e2e.explore.run_record import current_fault, report_problem, run_record
 from e2e.objects.kinds import (
     ATTRIBUTES_CLASS,
     CLAIM,
     GROUP_SNAPSHOT,
     KINDS,
-    NODE,
     POD,
     SNAPSHOT,
-    STORAGE_CLASS,
     VOLUME,
     Json,
     Kind,
 )
 from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_class
-
-PATIENCE_VARIABLE = "MOCKDRIVER_E2E_PATIENCE_SECONDS"
-PATIENCE_SECONDS = float(os.environ.get(PATIENCE_VARIABLE, "15"))
-"""The time after which a workload gives up on a step. Raise it on a busy machine."""
+from mockdriver.explore import kinds as fault_kinds
 
 _HOSTNAME_LABEL = "kubernetes.io/hostname"
 
@@ -43,10 +35,12 @@ class Cancelled(Exception):
 class Objects(ExitStack):
     """Creates objects, and deletes them in reverse order on exit."""
 
-    def __init__(self, api: Api, namespace: str) -> None:
+    def __init__(self, run: CurrentRun) -> None:
         super().__init__()
-        self.api = api
-        self.namespace = namespace
+        self.run = run
+        self.api = run.api
+        self.namespace = run.namespace
+        self._is_deletion_stuck = False
 
     def claim(self, **spec: object) -> str:
         manifest = claim_of_class(_fresh_name(), self.namespace)
@@ -61,7 +55,7 @@ class Objects(ExitStack):
     def running_pod(self, claim: str, node: int = 0, *, block: bool = False) -> str:
         """Start a pod that uses the claim, wait until it is running, and return its name.
 
-        `node` is an index into `nodes()`.
+        `node` is an index into the run's nodes.
         """
         manifest = self._pod([claim], node)
         if block:
@@ -70,15 +64,21 @@ class Objects(ExitStack):
             container["volumeDevices"] = [{"name": claim, "devicePath": "/dev/volume"}]
         return self._run(manifest)
 
+    def running_pod_in(self, claim: str, labels: Mapping[str, str]) -> str:
+        """Start a pod on any node with these labels, and wait until it is running."""
+        manifest = self._pod([claim], node=0)
+        manifest["spec"]["nodeSelector"] = dict(labels)
+        return self._run(manifest)
+
     def running_pod_with_inline_volume(self) -> str:
         manifest = self._pod([], node=0)
         (container,) = manifest["spec"]["containers"]
         container["volumeMounts"] = [{"name": "inline", "mountPath": "/volumes/inline"}]
-        manifest["spec"]["volumes"] = [{"name": "inline", "csi": {"driver": self.driver()}}]
+        manifest["spec"]["volumes"] = [{"name": "inline", "csi": {"driver": self.run.driver}}]
         return self._run(manifest)
 
     def _pod(self, claims: list[str], node: int) -> Json:
-        selector = {_HOSTNAME_LABEL: self.nodes()[node]}
+        selector = {_HOSTNAME_LABEL: list(self.run.nodes.values())[node]}
         # With a grace period of 0, the API server would not wait for the kubelet's cleanup.
         return pod(
             _fresh_name(), claims=claims, node_selector=selector, terminationGracePeriodSeconds=1
@@ -113,7 +113,7 @@ class Objects(ExitStack):
 
     def attributes_class(self, **parameters: str) -> str:
         manifest = ATTRIBUTES_CLASS.manifest(
-            _fresh_name(), driverName=self.driver(), parameters=parameters
+            _fresh_name(), driverName=self.run.driver, parameters=parameters
         )
         return self._create(ATTRIBUTES_CLASS, manifest)
 
@@ -121,41 +121,50 @@ class Objects(ExitStack):
         self.api.patch(CLAIM, claim, {"spec": spec}, self.namespace)
 
     def wait(self, kind: Kind, name: str, state: str, condition: Callable[[Json], object]) -> None:
-        """Wait until the object's status meets the condition. Raises Cancelled or WaitTimeout.
+        """Wait until the object's status meets the condition. Raises Cancelled or WaitTimeout."""
 
-        An action restarts the time limit, so that its own duration does not count.
-        """
-        description = f"{kind.name} {name} {state}"
-        with run_record() as record:
-            had_acted = record.has_acted
+        def is_met() -> object:
+            found = self.api.find(kind, name, self.namespace)
+            if found is None:
+                raise Cancelled  # An action deleted it as a source.
+            return condition(found.get("status", {}))
 
-        def poll() -> str | None:
+        self.wait_for_step(kind, name, state, is_met)
+
+    def wait_for_step(
+        self, kind: Kind, name: str, state: str, is_met: Callable[[], object]
+    ) -> None:
+        """Wait until an object is in a state, and report a stall if it never gets there."""
+        has_acted = False
+
+        def poll() -> object:
+            nonlocal has_acted
             with run_record() as record:
                 if record.is_cancelled:
                     raise Cancelled
-                if record.has_acted and not had_acted:
-                    return "interrupted"
-                status = self.api.get(kind, name, self.namespace).get("status", {})
-                return "met" if condition(status) else None
+                has_acted = record.has_acted
+                return is_met()
 
         try:
-            result = wait_until(poll, description, PATIENCE_SECONDS)
+            self.run.patience.wait_until(poll, f"{kind.name} {name} {state}", lambda: [has_acted])
         except WaitTimeout as error:
-            self._record_stall(str(error))
+            self._report_stall(f"stalled/{kind.name}-{state.replace(' ', '-')}", str(error))
             raise
-        if result == "interrupted":
-            self.wait(kind, name, state, condition)
 
-    def _record_stall(self, step: str) -> None:
-        """Record the step as stalled, unless it may have failed because a source is gone."""
+    def _report_stall(self, problem: str, description: str) -> None:
+        """Report a stall, unless the fault or a deleted source explains it."""
+        evidence.save_objects("objects-at-stall", self.run.objects())
+        fault = fault_kinds.KINDS.get(current_fault().rpartition(":")[2])
+        if fault is not None and (fault.may_fail or fault.persists):
+            return
         with run_record() as record:
             for kind, name in record.created:
                 found = self.api.find(KINDS[kind], name, self.namespace)
                 if found is None:
                     return
                 if "deletionTimestamp" in found["metadata"]:
-                    step += f", while {kind} {name} is Terminating"
-            record.stall = step
+                    description += f", while {kind} {name} is Terminating"
+        report_problem(problem, description)
 
     def delete(self, kind: Kind, name: str) -> None:
         """Delete an object and wait until it is gone. For a claim, wait for its volume too."""
@@ -168,11 +177,18 @@ class Objects(ExitStack):
             self._wait_until_deleted(VOLUME, spec["volumeName"])
 
     def _wait_until_deleted(self, kind: Kind, name: str) -> None:
-        wait_until(
-            lambda: self.api.find(kind, name, self.namespace) is None,
-            f"{kind.name} {name} is deleted",
-            PATIENCE_SECONDS,
-        )
+        """Wait, unless the order of deletion is lost. The settling step reports what remains."""
+        with run_record() as record:
+            if self._is_deletion_stuck or record.is_cancelled:
+                return
+        try:
+            self.run.patience.wait_until(
+                lambda: self.api.find(kind, name, self.namespace) is None,
+                f"{kind.name} {name} is deleted",
+            )
+        except WaitTimeout:
+            self._is_deletion_stuck = True
+            raise
 
     def _create(self, kind: Kind, manifest: Json) -> str:
         name: str = manifest["metadata"]["name"]
@@ -184,24 +200,6 @@ class Objects(ExitStack):
             record.created.append((kind.name, name))
         return name
 
-    def driver(self) -> str:
-        return str(self.api.get(STORAGE_CLASS, self.namespace)["provisioner"])
-
-    def nodes(self) -> list[str]:
-        labels = [node["metadata"]["labels"] for node in self.api.all(NODE)]
-        return sorted(
-            label[_HOSTNAME_LABEL]
-            for label in labels
-            if label.get(ENVIRONMENT_LABEL) == self.namespace
-        )
-
 
 def _fresh_name() -> str:
     return f"w-{uuid.uuid4().hex[:8]}"
-
-
-def connect() -> Api:
-    """Connect with $KUBECONFIG, in the format that the local cluster writes."""
-    config = json.loads(Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8"))
-    cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
-    return Api(cluster["server"], user["token"], Path(cluster["certificate-authority"]))

@@ -1,0 +1,157 @@
+"""Compare what the API objects say with what the driver's cloud contains."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from e2e.cluster.waiting import WaitTimeout
+from e2e.explore import evidence
+from e2e.explore.current_run import CurrentRun
+from e2e.explore.run_record import report_problem
+from e2e.objects.kinds import ATTACHMENT, ATTRIBUTES_CLASS, CLAIM, VOLUME, Json
+from mockdriver.client import Call
+from mockdriver.control.v1.cloud_pb2 import Disk
+
+_MUTABLE_TAG = "csi-mutable-parameter/"
+"""The prefix of the disk tags in which the driver keeps mutable parameters."""
+
+_UNFINISHED = ("modifyVolumeStatus", "allocatedResourceStatuses")
+"""The fields of a claim's status that describe an operation in progress."""
+_UNFINISHED_CONDITION = re.compile("Resiz|Modify")
+
+
+class Difference(NamedTuple):
+    subject: str
+    description: str
+
+
+def check(run: CurrentRun) -> None:
+    """Report the differences that last. Call it after a workload's last step, before teardown."""
+    found: list[Difference] = []
+
+    def agrees() -> bool:
+        found[:] = [*_volume_differences(run), *_limit_differences(run)]
+        return not found
+
+    with suppress(WaitTimeout):
+        run.patience.wait_until(agrees, "the API agrees with the driver", lambda: found)
+    if found:
+        evidence.save_objects("objects-at-mismatch", run.objects())
+    for subject, description in found:
+        report_problem(f"mismatch/{subject}", description)
+
+
+def _volume_differences(run: CurrentRun) -> Iterator[Difference]:
+    claims = run.objects_of(CLAIM)
+    volumes = {item["metadata"]["name"]: item for item in run.objects_of(VOLUME)}
+    attachments = run.objects_of(ATTACHMENT)
+    disks = {disk.id: disk for disk in run.control.cloud.ListDisks(page_size=1000).disks}
+    for claim in claims:
+        if volume := volumes.get(claim["spec"].get("volumeName")):
+            disk = disks.get(volume["spec"]["csi"]["volumeHandle"])
+            parameters = {}
+            if name := claim["spec"].get("volumeAttributesClassName"):
+                parameters = run.api.get(ATTRIBUTES_CLASS, name)["parameters"]
+            yield from compare(claim, volume, disk, parameters)
+            yield from compare_attachments(volume, attachments, disk or Disk(), run.nodes)
+
+
+def compare(
+    claim: Json, volume: Json, disk: Disk | None, parameters: Mapping[str, str]
+) -> Iterator[Difference]:
+    """Compare a bound claim and its volume with their disk. `parameters` are from its class."""
+    name, spec, status = f"claim {claim['metadata']['name']}", volume["spec"], claim["status"]
+    if disk is None:
+        yield Difference("disk", f"{name} is bound, but its disk does not exist")
+        return
+    sizes = {status.get("capacity", {}).get("storage"), spec["capacity"]["storage"]}
+    if sizes != {f"{disk.size_gib}Gi"}:
+        listed = " and ".join(sorted(map(str, sizes)))
+        yield Difference("size", f"{name} has {listed}, but its disk has {disk.size_gib}Gi")
+    if (zones := _zones(spec)) != {disk.zone, *disk.replica_zones}:
+        yield Difference("zone", f"{name} is in {sorted(zones)}, but its disk is in {disk.zone}")
+    classes = {
+        claim["spec"].get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        spec.get("volumeAttributesClassName"),
+    }
+    actual = {key: disk.tags.get(_MUTABLE_TAG + key) for key in parameters}
+    if len(classes) > 1 or actual != parameters:
+        listed = " and ".join(sorted(map(str, classes)))
+        yield Difference("attributes", f"{name} has the class {listed}, but its disk has {actual}")
+    unfinished = [field for field in _UNFINISHED if status.get(field)]
+    unfinished += filter(
+        _UNFINISHED_CONDITION.search, (c["type"] for c in status.get("conditions", []))
+    )
+    if unfinished:
+        yield Difference("status", f"{name} still has {', '.join(unfinished)} in its status")
+
+
+def _zones(spec: Json) -> set[str]:
+    terms = spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", [])
+    return {
+        value
+        for term in terms
+        for expression in term["matchExpressions"]
+        if expression["key"].endswith("/zone")
+        for value in expression["values"]
+    }
+
+
+def compare_attachments(
+    volume: Json, attachments: Sequence[Json], disk: Disk, nodes: Mapping[str, str]
+) -> Iterator[Difference]:
+    """Compare a volume's VolumeAttachments with its disk. `nodes` maps instances to node names."""
+    name = volume["metadata"]["name"]
+    in_api = sorted(
+        item["spec"]["nodeName"]
+        for item in attachments
+        if item["spec"]["source"].get("persistentVolumeName") == name and item["status"]["attached"]
+    )
+    in_cloud = sorted(nodes.get(instance, instance) for instance in disk.instances)
+    if in_api != in_cloud:
+        yield Difference("attachment", f"{name} is attached to {in_api}, its disk to {in_cloud}")
+
+
+def _limit_differences(run: CurrentRun) -> Iterator[Difference]:
+    """Check each node's limit. It may or may not count the attachments that earlier runs leaked."""
+    for instance, node in run.nodes.items():
+        if registration := run.registration(node):
+            info = run.control.cloud.GetNodeInfo(node_id=instance)
+            count, highest = (
+                registration.get("allocatable", {}).get("count"),
+                info.max_volumes_per_node,
+            )
+            if count not in range(highest - len(info.published_volumes), highest + 1):
+                yield Difference("limit", f"{node} has the limit {count}, not {highest}")
+
+
+def changed_topologies(calls: Sequence[Call]) -> Iterator[Difference]:
+    """Find retries of CreateVolume whose topology differs, although the volume may exist.
+
+    After a final error, a CO may select another node, and so another topology.
+    """
+    pending: dict[str, Call] = {}
+    for call in (call for call in calls if call.rpc == "CreateVolume"):
+        earlier = pending.pop(call.request["name"], None)
+        if earlier is not None and _topology(earlier) != _topology(call):
+            yield Difference(
+                "retry-topology",
+                f"call {call.sequence} retries call {earlier.sequence}, but has the topology "
+                f"{_topology(call)} instead of {_topology(earlier)}",
+            )
+        if call.timed_out or call.code in ("DEADLINE_EXCEEDED", "UNAVAILABLE", "ABORTED"):
+            pending[call.request["name"]] = call
+
+
+def _topology(call: Call) -> Json:
+    """Return the requisite topologies in any order, and the most preferred one."""
+    requirements = call.request.get("accessibility_requirements", {})
+    requisite, preferred = (
+        [sorted(item.get("segments", {}).values()) for item in requirements.get(field, [])]
+        for field in ("requisite", "preferred")
+    )
+    return {"requisite": sorted(requisite), "preferred": preferred[:1]}

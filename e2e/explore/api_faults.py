@@ -1,0 +1,81 @@
+"""Inject faults between the sidecars and the API server, through tools/go/api-proxy.
+
+The run without faults shows which watches and writes a workload has. A fault's name gives the
+component, the verb, the resource and the position, as in `csi-resizer/patch/persistentvolumes:2:
+lost-write`.
+"""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from e2e.cluster.waiting import wait_until
+from e2e.explore.run_record import (
+    current_fault,
+    environment_directory,
+    offer_faults,
+    report_fault_reached,
+)
+
+KINDS = ("delayed-watch", "failed-write", "lost-write", "conflicting-write")
+
+_SOCKET = "api-proxy.sock"
+
+
+def proxy_flags(directory: Path, kubeconfig: Path, key: Path) -> list[str]:
+    """Return the flags of a proxy for the environment in `directory`.
+
+    `kubeconfig` is the administrator's, and `key` belongs to the API server's certificate.
+    """
+    config = json.loads(kubeconfig.read_bytes())
+    cluster, token = config["clusters"][0]["cluster"], directory / "api-proxy.token"
+    token.write_text(config["users"][0]["user"]["token"], encoding="utf-8")
+    return [
+        f"-server={cluster['server']}",
+        f"-certificate={cluster['certificate-authority']}",
+        f"-key={key}",
+        f"-token-file={token}",
+        f"-control={directory / _SOCKET}",
+    ]
+
+
+def proxied_kubeconfigs(directory: Path, kubeconfigs: dict[str, Path]) -> dict[str, Path]:
+    """Wait for the proxy, and return copies of the components' kubeconfigs that name it."""
+
+    def address() -> object:
+        try:
+            return _request(directory, "GET", "/address")
+        except httpx.ConnectError:
+            return None
+
+    server = f"https://{wait_until(address, 'the API proxy is listening')}"
+    for name, file in kubeconfigs.items():
+        config = json.loads(file.read_bytes())
+        config["clusters"][0]["cluster"]["server"] = f"{server}/{name}"
+        (directory / file.name).write_text(json.dumps(config), encoding="utf-8")
+    return {name: directory / file.name for name, file in kubeconfigs.items()}
+
+
+def begin() -> None:
+    """Apply the current run's fault, if the environment has a proxy."""
+    if (environment_directory() / _SOCKET).exists():
+        _request(environment_directory(), "POST", "/run", fault=current_fault())
+
+
+def end() -> None:
+    """Remove the fault, and tell `mockdriver explore` what the proxy has observed."""
+    if (environment_directory() / _SOCKET).exists():
+        observed = _request(environment_directory(), "POST", "/run")
+        offer_faults(sorted(observed["faults"]))
+        if observed["reached"]:
+            report_fault_reached()
+
+
+def _request(directory: Path, method: str, path: str, **query: str) -> Any:
+    transport = httpx.HTTPTransport(uds=str(directory / _SOCKET), verify=False)
+    with httpx.Client(transport=transport, timeout=60) as client:
+        return client.request(method, f"http://proxy{path}", params=query).json()

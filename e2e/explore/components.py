@@ -1,0 +1,74 @@
+"""Find and kill the sidecars and kubelets of the current run, and judge their exits."""
+
+from __future__ import annotations
+
+import signal
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+import psutil
+
+from e2e.cluster.exits import Exit, exits_in
+from e2e.cluster.processes import command_lines
+from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.cluster.waiting import wait_until
+from e2e.explore.run_record import RunRecord, environment_directory
+
+KUBELET = "kubelet"
+_NODE_MARK = "-on-"
+"""Part of every node's name, which is also the name of a hollow node's process."""
+
+
+def sidecars() -> dict[str, psutil.Process]:
+    """Return the running sidecars by the names of their kubeconfigs. A binary can have any name."""
+    found = {}
+    for process, command in command_lines():
+        flags = dict(word.split("=", 1) for word in command if "=" in word)
+        if flags.get("--csi-address", "").startswith(f"{environment_directory()}/"):
+            found[Path(flags["--kubeconfig"]).stem] = process
+    return found
+
+
+def kubelet_directory(instance: str) -> Path:
+    return environment_directory() / "k" / instance
+
+
+def kill_kubelet(instance: str, record: RunRecord) -> None:
+    """Kill the kubelet of a real or hollow node. If it is restarting, wait for it first."""
+    flag = f"-root-dir={kubelet_directory(instance)}"
+
+    def running() -> psutil.Process | None:
+        for process, (program, *flags) in command_lines():
+            if Path(program).name in (KUBELET, "hollownode") and {flag, f"-{flag}"} & set(flags):
+                return process
+        return None
+
+    kill(KUBELET, wait_until(running, f"the kubelet of {instance} is running"), record)
+
+
+def kill(name: str, process: psutil.Process, record: RunRecord) -> None:
+    """Send SIGKILL to a component, which then restarts, and record that this was intended."""
+    record.killed.append(name)
+    if name == NODE_INFO_SIDECAR:
+        record.disconnected.append("csi-attacher")  # It reaches the driver through that sidecar.
+    process.kill()
+
+
+def exits(logs: Mapping[Path, bytes]) -> list[Exit]:
+    """Return the exits that these logs record."""
+    return [
+        exit._replace(name=KUBELET) if _NODE_MARK in exit.name else exit
+        for log in logs.values()
+        for exit in exits_in(log.decode(errors="replace"))
+    ]
+
+
+def unexpected(all_exits: list[Exit], record: RunRecord) -> Iterator[Exit]:
+    """Yield the exits that the run did not cause on purpose. A kill excuses only one exit."""
+    kills = Counter(record.killed)
+    for exit in all_exits:
+        if exit.code == -signal.SIGKILL and kills[exit.name]:
+            kills[exit.name] -= 1
+        elif exit.name not in record.disconnected:
+            yield exit

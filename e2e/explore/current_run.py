@@ -1,0 +1,116 @@
+"""The clients with which a run's commands reach the API server and the driver."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from functools import cached_property
+from pathlib import Path
+
+from e2e.cluster.api import Api
+from e2e.explore.patience import Patience
+from e2e.explore.run_record import run_record
+from e2e.objects.kinds import (
+    ATTACHMENT,
+    ATTRIBUTES_CLASS,
+    CLAIM,
+    CSI_NODE,
+    GROUP_CONTENT,
+    GROUP_SNAPSHOT,
+    POD,
+    SNAPSHOT,
+    SNAPSHOT_CLASS,
+    SNAPSHOT_CONTENT,
+    STORAGE_CLASS,
+    VOLUME,
+    Json,
+    Kind,
+)
+from mockdriver.client import Call, ControlClient
+from mockdriver.control.v1.journal_pb2 import CallFilter
+from mockdriver.explore.rpcs import RPCS
+
+NODES_VARIABLE = "MOCKDRIVER_E2E_NODES"
+"""Holds the names of the workload's nodes by instance ID, as a JSON object."""
+
+_KINDS = (
+    *(POD, GROUP_SNAPSHOT, SNAPSHOT, CLAIM),
+    *(GROUP_CONTENT, SNAPSHOT_CONTENT, ATTACHMENT, VOLUME, ATTRIBUTES_CLASS),
+)
+"""The kinds that a run creates. Each comes before the kinds that it depends on."""
+
+_MAX_CALLS = 1000
+
+
+class CurrentRun:
+    """One run of the workload in `namespace`, which is also the name of its StorageClass."""
+
+    def __init__(self, api: Api, control: ControlClient, namespace: str) -> None:
+        self.api = api
+        self.control = control
+        self.namespace = namespace
+        self.driver = str(api.get(STORAGE_CLASS, namespace)["provisioner"])
+        self.nodes = node_names()
+        self.patience = Patience(self.calls)
+        with run_record() as record:
+            if not record.started:
+                record.started = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S")
+                record.after = control.journal.CountCalls().last_sequence
+            self.started, self.after = record.started, record.after
+
+    @cached_property
+    def _has_snapshots(self) -> bool:
+        return self.api.find(SNAPSHOT_CLASS, self.namespace) is not None
+
+    def calls(self) -> list[Call]:
+        """Return the run's latest CSI calls, except those that components only poll with."""
+        listed = self.control.journal.ListCalls(
+            filter=CallFilter(after=self.after), limit=_MAX_CALLS
+        )
+        return [Call(call) for call in listed.calls if call.rpc in RPCS]
+
+    def objects(self) -> list[Json]:
+        """Return the objects in the namespace, and the driver's cluster-scoped objects."""
+        return [item for kind in _KINDS for item in self.objects_of(kind)]
+
+    def objects_of(self, kind: Kind) -> list[Json]:
+        if "snapshot" in kind.version and not self._has_snapshots:
+            return []
+        return [
+            {"kind": kind.name, **item}
+            for item in self.api.all(kind, self.namespace)
+            if kind.namespaced or _driver_of(item) == self.driver
+        ]
+
+    def registration(self, node: str) -> Json | None:
+        """Return the driver's entry in a node's CSINode, if it has one."""
+        entries = (self.api.find(CSI_NODE, node) or {}).get("spec", {}).get("drivers") or []
+        return next((entry for entry in entries if entry["name"] == self.driver), None)
+
+
+def _driver_of(item: Json) -> object:
+    spec = item.get("spec", {})
+    return item.get("driverName") or spec.get("attacher") or spec.get("csi", spec).get("driver")
+
+
+def node_names() -> dict[str, str]:
+    """Return the names of the workload's nodes by instance ID."""
+    names: dict[str, str] = json.loads(os.environ[NODES_VARIABLE])
+    return names
+
+
+def connect() -> Api:
+    """Connect with $KUBECONFIG, in the format that the local cluster writes."""
+    config = json.loads(Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8"))
+    cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
+    return Api(cluster["server"], user["token"], Path(cluster["certificate-authority"]))
+
+
+@contextmanager
+def current_run(namespace: str) -> Iterator[CurrentRun]:
+    """Connect to the cluster and the driver that the environment variables name."""
+    with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
+        yield CurrentRun(connect(), control, namespace)

@@ -1,0 +1,80 @@
+# The findings of the pinned Kubernetes and sidecars. `make explore` fails only for other ones.
+# Entries that match the same run add up. To append new findings to this file, run:
+#   make explore ARGS='-- --write-known=e2e/explore/known-findings.yaml'
+
+- workload: "*"
+  faults:
+    - CreateVolume:*:delete-workload-and-kill-after
+    - CreateVolume:*:delete-workload-and-kill-timeout
+  problems: [leak CreateVolume]
+  reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+
+- workload: restore
+  faults: [CreateVolume:2:delete-workload-timeout]
+  problems: [leak CreateVolume]
+  reason: docs/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+
+- workload: clone
+  faults: [CreateVolume:2:delete-workload-timeout]
+  problems: [leak CreateVolume]
+  reason: docs/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+
+- workload: clone
+  faults:
+    - CreateVolume:2:delete-sources-timeout
+    - CreateVolume:2:delete-sources-and-kill-after
+    - CreateVolume:2:delete-sources-and-kill-timeout
+  problems: [reported stalled/PersistentVolumeClaim-is-bound, unreturned-id CreateVolume]
+  reason: docs/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
+
+- workload: clone
+  faults: [CreateVolume:2:delete-sources-and-kill-before]
+  problems: [reported stalled/PersistentVolumeClaim-is-bound]
+  reason: docs/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
+
+- workload: "*"
+  faults: ["CreateVolume:*:timeout-then-refused"]
+  problems: [unreturned-id CreateVolume]
+  reason: docs/upstream-bugs.md#final-errors-after-a-timeout
+
+- workload: "*"
+  faults: ["NodeStageVolume:*:timeout-then-refused"]
+  problems: [leak NodeStageVolume, violation teardown-order]
+  reason: docs/upstream-bugs.md#final-errors-after-a-timeout
+
+- workload: snapshot
+  faults: ["CreateSnapshot:*:delete-workload-*", "CreateSnapshot:*:outage"]
+  problems:
+    - leak CreateSnapshot
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshotContent
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
+
+# The members and the leaks are those of the next entry.
+- workload: group
+  faults: ["CreateVolumeGroupSnapshot:*:delete-workload-*", "CreateVolumeGroupSnapshot:*:outage"]
+  problems: [reported stuck/VolumeGroupSnapshot]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
+
+- workload: group
+  faults: ["*"]
+  problems:
+    - leak CreateVolumeGroupSnapshot
+    - leak CreateVolumeGroupSnapshot
+    - reported stuck/VolumeGroupSnapshotContent
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshotContent
+    - reported stuck/VolumeSnapshotContent
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-group-snapshot-that-is-deleted-as-soon-as-it-is-ready-leaks
+
+- workload: modify
+  faults:
+    - csi-resizer/watch/persistentvolumes:1:delayed-watch
+    - csi-resizer/watch/volumeattributesclasses:1:delayed-watch
+  problems: [reported stalled/PersistentVolumeClaim-is-modified]
+  intermittent: true
+  reason: docs/upstream-bugs.md#csi-resizer-drops-a-change-of-volumeattributesclass

@@ -1,0 +1,121 @@
+"""Explore several workloads on one cluster, each with its own driver and thread."""
+
+# ruff: noqa: S603, T201 - part of a command-line program that runs other programs
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import nullcontext, suppress
+from pathlib import Path
+
+from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.processes import STOP_SECONDS, UnexpectedExit
+from e2e.cluster.waiting import WaitTimeout
+from e2e.explore.explorations import EXPLORATIONS, Faults
+from e2e.explore.kubernetes_setup import (
+    explore_command,
+    prepare,
+    prepare_snapshots,
+    restart_components,
+)
+from e2e.explore.nomad import CANNOT_EXPLORE
+
+_POLL_SECONDS = 0.2
+_MAX_WORKLOADS = 10
+"""How many workloads run at once. They spend most of their time waiting."""
+_MAX_STARTING = 2
+"""How many workloads start their components at once, which is CPU-intensive."""
+
+
+class Session:
+    """Explores one family of faults. `options` gives a workload's `mockdriver explore` options."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        faults: Faults,
+        findings: Path,
+        options: Callable[[str], Sequence[str]],
+    ) -> None:
+        self._cluster = cluster
+        self._faults = faults
+        self._findings = findings
+        self._options = options
+        self._starting = threading.Semaphore(_MAX_STARTING)
+        self._snapshot_controller = threading.Lock()
+        self._stop = threading.Event()
+
+    def explore(self, names: Sequence[str]) -> Mapping[str, int]:
+        """Print each workload's report in order, and return the exit codes by name."""
+        if any(EXPLORATIONS[name].has_snapshots for name in names):
+            prepare_snapshots(self._cluster, self._faults)
+        with ThreadPoolExecutor(_MAX_WORKLOADS) as pool:
+            try:
+                results = {name: pool.submit(self._explore, name) for name in names}
+                for name, result in results.items():
+                    while not wait([result], _POLL_SECONDS).done:
+                        for process in self._cluster.processes.unexpected_exits():
+                            process.restart()
+                    result.result()
+                    report = self._report(name).read_text(encoding="utf-8")
+                    print(f"\n{name}:\n{report}", end="", flush=True)
+            finally:
+                self._stop.set()
+        return {name: result.result() for name, result in results.items()}
+
+    def _report(self, name: str) -> Path:
+        return self._findings / name / "report.txt"
+
+    def _explore(self, name: str) -> int:
+        """Explore one workload. If its components cannot run, the other workloads go on."""
+        logs = self._findings / name / "logs"
+        logs.mkdir(parents=True, exist_ok=True)
+        self._report(name).write_bytes(b"")
+        is_exclusive = self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
+        try:
+            with (
+                self._snapshot_controller if is_exclusive else nullcontext(),
+                self._cluster.driver_environment(name) as environment,
+            ):
+                try:
+                    return self._prepare_and_explore(name, environment)
+                finally:
+                    for log in environment.processes.logs.glob("*.log"):
+                        shutil.copy(log, logs)
+        except (UnexpectedExit, WaitTimeout) as error:
+            with self._report(name).open("a", encoding="utf-8") as report:
+                report.write(f"Error: {error}\nThe logs are saved in {logs}\n")
+            return CANNOT_EXPLORE
+
+    def _prepare_and_explore(self, name: str, environment: DriverEnvironment) -> int:
+        with self._starting:
+            if self._stop.is_set():
+                return CANNOT_EXPLORE
+            prepare(self._cluster, environment, name, self._faults)
+        options = [f"--findings={self._findings / name}", *self._options(name)]
+        command = explore_command(self._cluster, environment, name, options, self._faults)
+        print(f"{name}: writing progress to {self._report(name)}\n", end="", flush=True)
+        with self._report(name).open("ab") as output:
+            process = subprocess.Popen(command, stdout=output, stderr=output)
+        return supervise(process, environment, self._stop)
+
+
+def supervise(
+    exploration: subprocess.Popen[bytes], environment: DriverEnvironment, stop: threading.Event
+) -> int:
+    """Restart the components that exit during an exploration, and return its exit code."""
+    try:
+        while exploration.poll() is None and not stop.wait(_POLL_SECONDS):
+            restart_components(environment)
+    finally:
+        # A process that was started after an interrupt ignores SIGTERM until it sets its handler.
+        while (code := exploration.poll()) is None:
+            exploration.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                exploration.wait(STOP_SECONDS)
+    return code if code >= 0 else CANNOT_EXPLORE

@@ -1,0 +1,149 @@
+"""End a run: `python -m e2e.explore.settling NAMESPACE`.
+
+`mockdriver explore` runs this after it has removed the fault. It waits until the cluster is quiet,
+and reports what the driver cannot see: objects that outlive the workload, and components that
+exited. It also removes what is stuck, so that the next run does not get this run's retries.
+"""
+
+from __future__ import annotations
+
+import argparse
+import time
+from collections import Counter
+from collections.abc import Hashable, Sequence
+from contextlib import suppress
+from functools import partial
+
+from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.cluster.waiting import WaitTimeout, wait_until
+from e2e.explore import agreement, api_faults, components, evidence, startup_faults
+from e2e.explore.current_run import CurrentRun, current_run
+from e2e.explore.patience import slowdown
+from e2e.explore.run_record import report_problem, run_record
+from e2e.objects.kinds import KINDS, NODE, Json
+
+_RETRY_SECONDS = 3.0
+"""How long to wait for the retry of a failed call. The sidecars back off for at most 2 s."""
+
+
+def settle(run: CurrentRun) -> None:
+    """Wait for the run's cleanup, report its problems, and save its evidence."""
+    api_faults.end()
+    startup_faults.end(run)
+    is_clean = _wait_for_cleanup(run)
+    for subject, description in dict(agreement.changed_topologies(run.calls())).items():
+        report_problem(f"mismatch/{subject}", description)
+    stuck = [] if is_clean else run.objects()
+    for item in stuck:
+        report_problem(f"stuck/{item['kind']}", _describe(item))
+    evidence.save_objects("stuck-objects", stuck)
+    evidence.save_events(run, stuck)
+    if not is_clean:
+        _discard_pending_work(run)
+    for instance in run.nodes:
+        _restore_node(run, instance)
+    _report_exits()
+
+
+def _wait_for_cleanup(run: CurrentRun) -> bool:
+    """Return whether the driver's resources went away, and then the run's objects."""
+    remaining: list[Hashable] = []
+
+    def is_clean() -> bool:
+        response = run.control.journal.ExpectNoLeaks(after=run.after, timeout="0s")
+        remaining[:] = [leak.description for leak in response.leaks] or map(_state, run.objects())
+        return not remaining and all(call.code != "RUNNING" for call in run.calls())
+
+    def wait() -> None:
+        run.patience.wait_until(is_clean, "cleanup", lambda: [frozenset(remaining)])
+
+    with suppress(WaitTimeout):
+        wait()
+        latest = {call.rpc: call for call in run.calls()}
+        if any(call.code != "OK" for call in latest.values()):
+            time.sleep(_RETRY_SECONDS * slowdown())  # A retry could still create something.
+            wait()
+        return True
+    return False
+
+
+def _state(item: Json) -> Hashable:
+    metadata = item["metadata"]
+    return (metadata["uid"], "deletionTimestamp" in metadata, *metadata.get("finalizers", ()))
+
+
+def _describe(item: Json) -> str:
+    metadata = item["metadata"]
+    name = f"{item['kind']} {metadata['name']}"
+    if "deletionTimestamp" not in metadata:
+        return f"{name} was not deleted"
+    finalizers = ", ".join(metadata.get("finalizers", ["none"]))
+    return f"{name} is still Terminating (finalizers: {finalizers})"
+
+
+def _discard_pending_work(run: CurrentRun) -> None:
+    """Force-delete the run's objects, and restart the sidecars to empty their work queues.
+
+    The sidecars are suspended meanwhile, so that they do not clean up the leaks after all.
+    """
+    sidecars = components.sidecars()
+    sidecars.pop(NODE_INFO_SIDECAR, None)
+    for process in sidecars.values():
+        process.suspend()
+    try:
+        wait_until(lambda: not _force_delete(run, run.objects()), "the stuck objects are gone")
+    finally:
+        with run_record() as record:
+            for name, process in sidecars.items():
+                components.kill(name, process, record)
+
+
+def _force_delete(run: CurrentRun, objects: Sequence[Json]) -> Sequence[Json]:
+    for item in objects:
+        run.api.delete(KINDS[item["kind"]], item["metadata"]["name"], run.namespace, force=True)
+    return objects
+
+
+def _restore_node(run: CurrentRun, instance: str) -> None:
+    """Wait until the driver is registered on a node. If it never is, restart the kubelet.
+
+    A kubelet also needs a restart to recreate a Node that an action has deleted.
+    """
+    node = run.nodes[instance]
+    if run.api.find(NODE, node) is None:
+        with run_record() as record:
+            components.kill_kubelet(instance, record)
+    is_registered, description = partial(run.registration, node), f"{node} has the driver"
+    try:
+        run.patience.wait_until(is_registered, description)
+    except WaitTimeout as error:
+        report_problem("stuck/CSINode", str(error))
+        with run_record() as record:
+            components.kill_kubelet(instance, record)
+        wait_until(is_registered, description)
+
+
+def _report_exits() -> None:
+    with run_record() as record:
+        killed = Counter(record.killed)
+
+    def are_logged() -> bool:
+        return killed <= Counter(exit.name for exit in components.exits(evidence.run_logs()))
+
+    wait_until(are_logged, "the killed components have exited")
+    logs = evidence.run_logs()
+    evidence.save_logs(logs)
+    # The number of exits in a crash loop depends on timing, so report each component once.
+    for name, code in dict(components.unexpected(components.exits(logs), record)).items():
+        report_problem(f"exited/{name}", f"{name} exited with {code}, and was restarted")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("namespace")
+    with current_run(parser.parse_args().namespace) as run:
+        settle(run)
+
+
+if __name__ == "__main__":
+    main()

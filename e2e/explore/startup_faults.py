@@ -1,0 +1,45 @@
+"""Restart each component while the whole driver is slow or unavailable.
+
+These faults also hit the identity and capability calls, which a component makes only at startup.
+A fault's name gives the component, as in `csi-attacher/start:1:slow-driver`.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from e2e.explore import components
+from e2e.explore.current_run import CurrentRun
+from e2e.explore.run_record import current_fault, offer_faults, report_fault_reached, run_record
+from mockdriver.client import ControlError
+from mockdriver.control.v1.faults_pb2 import Fault
+
+_NAME = "e2e-startup"
+_FAULTS = {
+    # Sidecars allow one second for each call at startup.
+    "slow-driver": Fault(name=_NAME, rpc="*", delay="400ms", optional=True),
+    "unavailable-driver": Fault(name=_NAME, rpc="*", code="UNAVAILABLE", times=3, optional=True),
+}
+KINDS = tuple(_FAULTS)
+
+
+def begin(run: CurrentRun) -> None:
+    """Apply the current run's fault if it is one of these, and restart its component."""
+    if not current_fault():
+        names = sorted(components.sidecars())
+        offer_faults(f"{name}/start:1:{kind}" for name in names for kind in KINDS)
+    name, kind = current_fault().partition("/")[0], current_fault().rpartition(":")[2]
+    if kind not in KINDS or (process := components.sidecars().get(name)) is None:
+        return
+    run.control.faults.CreateFault(fault=_FAULTS[kind])
+    with run_record() as record:
+        components.kill(name, process, record)
+        if kind == "unavailable-driver":
+            record.disconnected += [name, *components.sidecars()]
+    report_fault_reached()
+
+
+def end(run: CurrentRun) -> None:
+    if current_fault().rpartition(":")[2] in KINDS:
+        with suppress(ControlError):  # The component was not running, so there is no fault.
+            run.control.faults.DeleteFault(name=_NAME)
