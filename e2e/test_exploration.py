@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -167,8 +168,8 @@ def test_provisioner_sees_each_fault_of_a_write_and_recovers(
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
     log = environment.sidecars[-1].process.log.read_text()
-    for text in ("injected fault", "already exists", "the object has been modified"):
-        assert text in log
+    assert len(re.findall('"Failed to save volume".*injected fault', log)) == 2
+    assert "the object has been modified" in log
 
 
 def test_sidecars_start_while_the_driver_is_slow_or_unavailable(explore: Explore) -> None:

@@ -78,3 +78,60 @@
   problems: [reported stalled/PersistentVolumeClaim-is-modified]
   intermittent: true
   reason: docs/upstream-bugs.md#csi-resizer-drops-a-change-of-volumeattributesclass
+
+- workload: restore
+  faults: [CreateVolume:2:outage]
+  problems: [unreturned-id CreateVolume]
+  reason: docs/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+
+- workload: clone
+  faults: [CreateVolume:2:outage]
+  problems: [unreturned-id CreateVolume]
+  reason: docs/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+
+- workload: snapshot
+  faults: ["CreateSnapshot:*:timeout-then-refused"]
+  problems: [unreturned-id CreateSnapshot]
+  reason: docs/upstream-bugs.md#final-errors-after-a-timeout
+
+- workload: group
+  faults: ["CreateVolumeGroupSnapshot:*:timeout-then-refused"]
+  problems: [unreturned-id CreateVolumeGroupSnapshot, unreturned-id CreateVolumeGroupSnapshot]
+  reason: docs/upstream-bugs.md#final-errors-after-a-timeout
+
+- workload: mount
+  faults: ["NodePublishVolume:*:timeout-then-refused"]
+  problems:
+    - leak CreateVolume
+    - leak ControllerPublishVolume
+    - leak NodePublishVolume
+    - reported stuck/Pod
+    - reported stuck/PersistentVolumeClaim
+    - reported stuck/PersistentVolume
+    - reported stuck/VolumeAttachment
+    - violation teardown-order
+  intermittent: true
+  reason: docs/upstream-bugs.md#final-errors-after-a-timeout
+
+- workload: move
+  faults: ["ControllerUnpublishVolume:*"]
+  problems: [warning second-node]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
+
+# Whether the volume is really staged depends on the point at which the kubelet dies.
+- workload: "*"
+  faults:
+    - NodeStageVolume:*:delete-workload-and-kill-*
+    - NodeUnstageVolume:*:*kill*-before
+  problems: [leak NodeStageVolume, violation teardown-order]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-restarted-kubelet-never-unstages-a-volume
+
+- workload: block
+  faults:
+    - NodePublishVolume:*:delete-workload-and-kill-*
+    - NodeUnpublishVolume:*:*kill*
+  problems: [leak NodePublishVolume, leak NodeStageVolume, violation teardown-order]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-restarted-kubelet-never-unpublishes-a-raw-block-volume
