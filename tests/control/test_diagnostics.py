@@ -279,7 +279,7 @@ def test_every_cloud_rpc_except_the_reads_is_recorded_as_a_change():
 
 def test_reset_of_the_journal_in_any_letter_case_clears_the_changes():
     server = SmallServer()
-    server.call("Cloud.Attach", instance="i-1", disk="free")
+    server.call("Cloud.Attach", instance="i-2", disk="free")
 
     server.call("State.Reset", parts=["Journal"])
 
