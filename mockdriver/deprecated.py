@@ -118,6 +118,7 @@ NAMES: Mapping[str, str] = {
     "scenario.fault_model.message_of": "control.messages.fault_to_message",
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
+    "validation.errors.plural": "message_text.plural",
 }
 """The new path of each name that was moved or renamed, by its former path.
 

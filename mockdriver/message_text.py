@@ -1,4 +1,4 @@
-"""Formats user-supplied text for error messages, and suggests corrections."""
+"""Formats counts and user-supplied text for messages, and suggests corrections."""
 
 from __future__ import annotations
 
@@ -58,3 +58,8 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
 
 def _folded(name: str) -> str:
     return name.casefold().replace("-", "_")
+
+
+def plural(count: int, noun: str) -> str:
+    """Return "1 step" or "2 steps"."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"

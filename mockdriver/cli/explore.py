@@ -34,7 +34,8 @@ from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, Settings
 from mockdriver.explore.runner import ExploredDriver
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
-from mockdriver.validation.errors import ScenarioErrors, not_allowed, plural
+from mockdriver.message_text import plural
+from mockdriver.validation.errors import ScenarioErrors, not_allowed
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
 

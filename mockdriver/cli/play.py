@@ -17,7 +17,7 @@ from mockdriver.cli.output_files import open_junit, scenario_path
 from mockdriver.cli.shutdown import exit_immediately, handling_signals
 from mockdriver.client import ControlError
 from mockdriver.control import name_warnings
-from mockdriver.message_text import printable
+from mockdriver.message_text import plural, printable
 from mockdriver.play import StepResult, records
 from mockdriver.play import play as play_story
 from mockdriver.play.records import FileResult
@@ -26,7 +26,7 @@ from mockdriver.runtime import WallRuntime
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import STDIN
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.errors import Diagnostic, ScenarioErrors, fatal_error, plural
+from mockdriver.validation.errors import Diagnostic, ScenarioErrors, fatal_error
 
 _EXIT_CODES = {"mismatch": 1, "invalid": 2, "error": 3}
 _NO_STORY = "the scenario has no story"

@@ -7,11 +7,12 @@ import sys
 
 import click
 
+from mockdriver.message_text import plural
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.shipped import names, shipped, shipped_file
 from mockdriver.story.load import load
 from mockdriver.story.schema import json_schema
-from mockdriver.validation.errors import ScenarioErrors, plural, unknown_name
+from mockdriver.validation.errors import ScenarioErrors, unknown_name
 
 
 @click.command()

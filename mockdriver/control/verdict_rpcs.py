@@ -11,8 +11,9 @@ from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
+from mockdriver.message_text import plural
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Seconds
 from mockdriver.validation.keys import keyword
 from mockdriver.validation.models import validate

@@ -23,7 +23,7 @@ from mockdriver.explore.report import Cause, Group, Outcome, Report, Result
 from mockdriver.explore.run import FIRST_RUN_TIMEOUT_SECONDS, ExploreError, Run, Timeout
 from mockdriver.explore.runner import Runner
 from mockdriver.explore.saved_runs import Evidence, SavedRuns
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural
 
 SHORTEST_TIMEOUT_SECONDS = 30.0
 

@@ -11,8 +11,7 @@ from mockdriver.explore.kinds import Injection, run_name
 from mockdriver.explore.known_findings import Outdated
 from mockdriver.explore.problems import continues_teardown
 from mockdriver.explore.report import Group, Outcome, Report
-from mockdriver.message_text import printable
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural, printable
 
 Reproduce = Callable[[str | None, Injection | None], str]
 """Returns the command line that repeats one run, given the report's test and the run's fault."""

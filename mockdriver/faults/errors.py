@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from mockdriver.message_text import single_quoted
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural, single_quoted
 
 _SHOWN_NAMES = 20
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mockdriver.journal.entry import Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural
 
 
 @dataclass(frozen=True)

@@ -14,8 +14,8 @@ from mockdriver.journal.older_calls import OlderCalls, Relevance
 from mockdriver.journal.polling import POLLING_RPCS
 from mockdriver.journal.summary import Summary, SummaryRecord
 from mockdriver.journal.violations import Finding, OptionalCheck, Rule, Violations
+from mockdriver.message_text import plural
 from mockdriver.runtime import Runtime
-from mockdriver.validation.errors import plural
 
 DEFAULT_CAPACITY = 10_000
 """The default number of calls to retain."""

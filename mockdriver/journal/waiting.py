@@ -10,8 +10,9 @@ from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import RUNNING, Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
+from mockdriver.message_text import plural
 from mockdriver.runtime import Runtime
-from mockdriver.validation.errors import InvalidInput, not_allowed, plural
+from mockdriver.validation.errors import InvalidInput, not_allowed
 
 
 class CallsNotSeen(Exception):

@@ -12,6 +12,7 @@ from mockdriver.co import registration
 from mockdriver.co.calling import CallResult, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import Lookup
+from mockdriver.message_text import plural
 from mockdriver.play.outcome import Outcome
 from mockdriver.play.session import StorySession
 from mockdriver.story.model import (
@@ -22,7 +23,6 @@ from mockdriver.story.model import (
     Publish,
     Unpublish,
 )
-from mockdriver.validation.errors import plural
 from mockdriver.validation.id_fields import GROUP, SNAPSHOT, VOLUME
 from mockdriver.validation.proto_json import fill
 

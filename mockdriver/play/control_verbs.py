@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from mockdriver.control.messages import selectors
-from mockdriver.message_text import nearest
+from mockdriver.message_text import nearest, plural
 from mockdriver.play import references
 from mockdriver.play.outcome import Outcome
 from mockdriver.play.references import Reference
@@ -18,7 +18,7 @@ from mockdriver.play.session import StorySession
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
-from mockdriver.validation.errors import Path, format_path, plural, unknown_name
+from mockdriver.validation.errors import Path, format_path, unknown_name
 from mockdriver.validation.id_fields import NODE, VOLUME
 
 _FAULT_VERBS = ("create_fault", "update_fault")

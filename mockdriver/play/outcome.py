@@ -7,8 +7,8 @@ from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from mockdriver.message_text import plural
 from mockdriver.story.model import Comparison, Expect
-from mockdriver.validation.errors import plural
 
 _SHOWN_ITEMS = 3
 _VERBOSE_FIELDS = frozenset({"node_id", "accessible_topology", "publish_context"})

@@ -11,10 +11,10 @@ from queue import SimpleQueue
 from typing import Any
 
 from mockdriver.endpoint import EndpointError
+from mockdriver.message_text import plural
 from mockdriver.runtime import Runtime, Thread, WallRuntime
 from mockdriver.runtime.wall import current_thread
 from mockdriver.server.call_queue import Call, CallQueue
-from mockdriver.validation.errors import plural
 
 CSI_THREADS = 1_000
 """The size of each CSI pool. A call keeps its thread while a fault or the cloud blocks it."""

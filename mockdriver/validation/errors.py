@@ -8,9 +8,12 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
 
+from mockdriver.deprecated import forward_names
 from mockdriver.message_text import COMPARED_NAMES, SHOWN_CHARACTERS, nearest, printable, quoted
 from mockdriver.validation.scalars import Unquoted
 from mockdriver.validation.status_codes import STATUS_CODES
+
+forward_names(globals())
 
 MAX_ERRORS = 100
 """Validation stops after this many errors."""
@@ -141,11 +144,6 @@ def describe_value(value: object) -> str:
             return "a list"
         case _:
             return "a mapping"
-
-
-def plural(count: int, noun: str) -> str:
-    """Return "1 step" or "2 steps"."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def not_allowed(value: object, allowed: str) -> str:

@@ -24,15 +24,9 @@ from pydantic_core import CoreSchema, core_schema
 
 from mockdriver import durations
 from mockdriver.cloud import Transition
-from mockdriver.message_text import quoted
+from mockdriver.message_text import plural, quoted
 from mockdriver.validation import quantities
-from mockdriver.validation.errors import (
-    InvalidInput,
-    not_allowed,
-    plural,
-    unknown_code,
-    unknown_name_error,
-)
+from mockdriver.validation.errors import InvalidInput, not_allowed, unknown_code, unknown_name_error
 from mockdriver.validation.keys import by_fold, keyword, respell
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 

@@ -12,8 +12,7 @@ from mockdriver.cloud import Cloud
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal.entry import RUNNING
 from mockdriver.journal.violations import Deviation, OptionalCheck, Violations
-from mockdriver.message_text import single_quoted
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural, single_quoted
 
 _Lookup = csi_pb2.ControllerGetNodeInfoResponse
 

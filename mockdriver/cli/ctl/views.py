@@ -18,8 +18,7 @@ import click
 from mockdriver.control.v1 import is_response_field
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import call_numbers
-from mockdriver.message_text import printable
-from mockdriver.validation.errors import plural
+from mockdriver.message_text import plural, printable
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message

@@ -17,9 +17,8 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import to_dict
 from mockdriver.control.status import CODES
-from mockdriver.message_text import truncated
+from mockdriver.message_text import plural, truncated
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import plural
 from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
 
 MAX_CHANGES = 10_000

@@ -46,12 +46,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
+from mockdriver.message_text import plural
 from mockdriver.mounts import mount_records, ownership
 from mockdriver.mounts.ownership import LEGACY, stored_token
 from mockdriver.mounts.volume_data import INLINE_SUFFIX, directory_name
 from mockdriver.state.ownership.ledger import AGENT_PREFIX, SERVER
 from mockdriver.state.ownership.owned_volumes import OwnedVolumes
-from mockdriver.validation.errors import plural
 
 TEMPORARY = "temporary"
 """The owner recorded by a server without a state file, whose cloud is lost when it exits."""
