@@ -287,7 +287,7 @@ class Origins:
         """Forget what `discarding` recorded, because the journal numbers calls from 1 again."""
         with self._marking:
             if self.persist is not None and (self._marked or any(self.discarded)):
-                marks = {(UNACKNOWLEDGED, sequence): None for sequence in self._marked}
+                marks: Changes = {(UNACKNOWLEDGED, sequence): None for sequence in self._marked}
                 self.persist({DISCARDED: Discarded(), **marks})
             self._marked = set()
         self.discarded, self.newest_earlier_call = Discarded(), 0

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import chain, takewhile
 from typing import Any, NamedTuple
 
-from mockdriver.checks.history import History, segments_of
+from mockdriver.checks.history import History, Segments, segments_of
 from mockdriver.checks.origins import cloud_resource
 from mockdriver.checks.steps import UNKNOWN_OUTCOME, BoundedDict, Call
 from mockdriver.checks.topologies import mismatch, of_zones
@@ -169,7 +169,7 @@ class Retries:
         """Return whether the CO has freed or seen capacity where a request allows the volume."""
         requisite = segments_of(request.accessibility_requirements.requisite)
         required_bytes = max(1, request.capacity_range.required_bytes)
-        places = [
+        places: list[Segments] = [
             dict(segments)
             for segments, (sequence, available_bytes) in self._capacities.items()
             if sequence >= since and available_bytes >= required_bytes

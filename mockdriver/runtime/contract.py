@@ -52,6 +52,7 @@ class Runtime(Protocol):
 
         `now` stays monotonic. By default this does nothing, as a simulated clock has no real date.
         """
+        return
 
     def clock_is_stopped(self) -> bool:
         """Return whether the clock is stopped."""
