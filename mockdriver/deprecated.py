@@ -115,10 +115,16 @@ NAMES: Mapping[str, str] = {
     "control.v1.cloud_pb2.ChangeDiskRequest": "control.v1.cloud_pb2.Disk",
     "control.v1.cloud_pb2.ChangeInstanceRequest": "control.v1.cloud_pb2.Instance",
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
+    "driver.mounts.safe_path.closing": "mounts.file_descriptors.closing",
+    "driver.mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
+    "mounts.safe_path.closing": "mounts.file_descriptors.closing",
+    "mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
     "scenario.fault_model.message_of": "control.messages.fault_to_message",
+    "scenario.mistakes.plural": "message_text.plural",
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
     "validation.errors.plural": "message_text.plural",
+    "validation.mistakes.plural": "message_text.plural",
 }
 """The new path of each name that was moved or renamed, by its former path.
 

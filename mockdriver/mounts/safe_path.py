@@ -14,8 +14,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
+from mockdriver.deprecated import forward_names
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField, PathInTheWay
+
+forward_names(globals())
 
 NAME_BYTES = 255
 """The maximum length of a path component on Linux."""

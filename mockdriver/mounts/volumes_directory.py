@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from csi_spec import csi_pb2
+from mockdriver.deprecated import forward_names
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import claim_file, file_systems, mount_records
 from mockdriver.mounts.copying import copy_all
@@ -32,6 +33,8 @@ from mockdriver.mounts.volume_mounts import (
     volume_directories,
 )
 from mockdriver.request_errors import InvalidField, NotUsable
+
+forward_names(globals())
 
 
 class VolumesDirectory:
