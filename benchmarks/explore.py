@@ -59,24 +59,31 @@ def _time_per_run(baseline: Path | None) -> None:
 
 def _go_packages(baseline: Path | None) -> None:
     """Explore one test of a module whose packages each have a test that takes no time."""
+    per_run = partial(_seconds_per_run, GO_RUNS)
+    packages = partial(per_run, ["--", str(go()), "test", FAST_BUILD_FLAGS, "./..."])
     with tempfile.TemporaryDirectory() as directory:
-        module = Path(directory)
-        for name in ("go.mod", "go.sum"):
-            shutil.copy(ROOT / "docs/fixtures/go" / name, module)
-        for number in range(GO_PACKAGES):
-            (module / f"p{number}").mkdir()
-            source = OTHER_GO_TEST if number else GO_TEST
-            (module / f"p{number}/p_test.go").write_text(source, encoding="utf-8")
-        for arguments in (
-            ("mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}"),
-            ("test", FAST_BUILD_FLAGS, "-c", "-o", "p.test", "./p0"),
-        ):
-            subprocess.run([go(), *arguments], cwd=module, env=go_environment(), check=True)
-        per_run = partial(_seconds_per_run, GO_RUNS, directory=module)
-        packages = partial(per_run, ["--", str(go()), "test", FAST_BUILD_FLAGS, "./..."])
-        others = {"go test -c": partial(per_run, ["--", "./p.test"])}
-        others |= {"baseline": partial(packages, checkout=baseline)} if baseline else {}
-        _compare("go test ./...", packages, others)
+        module = _go_module(Path(directory, "current"), ROOT)
+        others = {"go test -c": partial(per_run, ["--", "./p.test"], module)}
+        if baseline:
+            other_module = _go_module(Path(directory, "baseline"), baseline.resolve())
+            others["baseline"] = partial(packages, other_module, baseline)
+        _compare("go test ./...", partial(packages, module), others)
+
+
+def _go_module(module: Path, checkout: Path) -> Path:
+    """Create a module that uses a checkout's Go helpers, and build its first package's test."""
+    for number in range(GO_PACKAGES):
+        (module / f"p{number}").mkdir(parents=True)
+        source = OTHER_GO_TEST if number else GO_TEST
+        (module / f"p{number}/p_test.go").write_text(source, encoding="utf-8")
+    for name in ("go.mod", "go.sum"):
+        shutil.copy(checkout / "docs/fixtures/go" / name, module)
+    for arguments in (
+        ("mod", "edit", f"-replace=example.com/mockdriver={checkout / 'go'}"),
+        ("test", FAST_BUILD_FLAGS, "-c", "-o", "p.test", "./p0"),
+    ):
+        subprocess.run([go(), *arguments], cwd=module, env=go_environment(), check=True)
+    return module
 
 
 def _compare(name: str, measure: _Measure, others: Mapping[str, _Measure]) -> None:
