@@ -224,7 +224,7 @@ def test_unittest_tests_are_explored_and_one_bug_is_printed_once(explore):
 
         test_b = test_a
     """
-    command = [sys.executable, "-m", "unittest", "test_co"]
+    command = ["env", "-u", "PYTEST_CURRENT_TEST", sys.executable, "-m", "unittest", "test_co"]
 
     output = explore("--only CreateVolume:1:lost --", tests, command).stdout
 
