@@ -67,10 +67,11 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "driver.co_rules": ("checks",),
     **{
         f"driver.co_rules.{name}": (f"checks.{name}",)
-        for name in ("checker", "fields", "history", "ordering", "references", "retries", "steps")
+        for name in ("checker", "fields", "history", "ordering", "retries", "steps")
     },
     "driver.co_rules.bounded": ("checks.steps",),
     "driver.co_rules.call": ("checks.steps", "journal.violations"),
+    "driver.co_rules.references": ("checks.references", "checks.topologies"),
     "driver.disk_attempts": ("driver.controller.disk_attempts",),
     "driver.errors": ("request_errors",),
     "driver.mounts": ("mounts",),
@@ -97,6 +98,8 @@ MODULES: Mapping[str, tuple[str, ...]] = {
 """Each former module and the modules that now define its names, relative to `mockdriver`."""
 
 NAMES: Mapping[str, str] = {
+    "checks.references.accessibility": "checks.topologies.accessibility",
+    "checks.references.topology_requirement": "checks.topologies.topology_requirement",
     "cli.options.pattern": "cli.ctl.chaos.pattern",
     "client.Clock": "client.control_client.Clock",
     "client.Cloud": "client.control_client.Cloud",
@@ -107,6 +110,7 @@ NAMES: Mapping[str, str] = {
     "client.Faults": "client.faults.Faults",
     "client.State": "client.control_client.State",
     "client.Watch": "client.deprecated.Watch",
+    "client.timeline.MAX_RELEVANT": "control.diagnostics.relevance.MAX_RELEVANT",
     "cloud.errors.quoted": "message_text.single_quoted",
     "control.errors.SnapshotNotFound": "state.server_state.SnapshotNotFound",
     "control.errors.TooManySnapshots": "state.server_state.TooManySnapshots",
@@ -117,6 +121,7 @@ NAMES: Mapping[str, str] = {
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
     "driver.mounts.safe_path.closing": "mounts.file_descriptors.closing",
     "driver.mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
+    "explore.runner.MAX_SAVED_CALLS": "explore.observer.MAX_SAVED_CALLS",
     "mounts.safe_path.closing": "mounts.file_descriptors.closing",
     "mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
     "scenario.fault_model.message_of": "control.messages.fault_to_message",
@@ -139,6 +144,13 @@ REMOVED: Mapping[str, str] = {
     "driver.mounts.files": "mockdriver.mounts.targets and .contents",
     "driver.mounts.ownership.release": "mockdriver.mounts.ownership.delete",
     "driver.notes": "mockdriver.checks",
+    "driver.parameters.rejection_reason": "mockdriver.driver.parameters.find_rejection",
+    "explore.run.UsesFixtures": "Run.tests",
+    **{
+        f"explore.saved_runs.{name}": "mockdriver.explore.saved_runs.SavedRuns"
+        for name in ("existing_directories", "remove", "run_directory", "save")
+    },
+    "faults.comparison.is_comparison": "is_integer and starts_with_operator",
     "scenario.sample": "mockdriver.scenario.loader",
     "server.answers": "mockdriver.server.router",
     "testing.running": "the Driver objects that start() returns",

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from mockdriver.checks.history import History, SnapshotHistory, segments_of
 from mockdriver.checks.steps import Call
 from mockdriver.checks.topologies import mismatch
+from mockdriver.deprecated import forward_names
 from mockdriver.driver import capabilities as can
 from mockdriver.driver import snapshots
 from mockdriver.driver.access import is_out_of_band
@@ -14,6 +15,8 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, NAME_TAG
 from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.message_text import single_quoted
+
+forward_names(globals())
 
 _ADDED_BY_KUBERNETES = (KUBERNETES_PREFIX, "storage.kubernetes.io/")
 

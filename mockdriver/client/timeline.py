@@ -8,7 +8,10 @@ from datetime import UTC
 from mockdriver.client.control_rpcs import Diagnostics
 from mockdriver.client.partial_results import EvidenceMissing
 from mockdriver.control.v1 import diagnostics_pb2
+from mockdriver.deprecated import forward_names
 from mockdriver.message_text import printable
+
+forward_names(globals())
 
 _MAX_FAILURE_CHARACTERS = 100_000
 _LABELS = {"change": "out-of-band", "fault": "fault"}

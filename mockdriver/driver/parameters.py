@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, DiskSnapshot, Region
 from mockdriver.cloud.resources import GENERIC_PROVIDER
+from mockdriver.deprecated import forward_names
 from mockdriver.driver import access
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS, lowercase_keys
 from mockdriver.driver.topology import TopologyKeys
@@ -20,6 +21,8 @@ from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
 from mockdriver.scenario.parameter_rules import KeyRules, Rejection, ValueFormat, ValueRule
 from mockdriver.scenario.provider_model import provider
+
+forward_names(globals())
 
 _VALUE_FORMATS = {
     "integer": ValueFormat.model_construct(

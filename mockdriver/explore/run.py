@@ -10,9 +10,12 @@ from typing import NamedTuple
 
 from mockdriver.client import Call
 from mockdriver.control.v1 import journal_pb2
+from mockdriver.deprecated import forward_names
 from mockdriver.explore.command import Exit
 from mockdriver.explore.kinds import Injection
 from mockdriver.explore.report_directory import Reported
+
+forward_names(globals())
 
 LEAK_KINDS = ("volume", "snapshot", "attachment", "mount")
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from mockdriver.client import ControlClient, ControlError
+from mockdriver.deprecated import forward_names
 from mockdriver.durations import format_duration
 from mockdriver.explore.command import Exit, Process
 from mockdriver.explore.driver_requests import DriverRequests
@@ -26,6 +27,8 @@ from mockdriver.explore.saved_runs import Evidence
 from mockdriver.message_text import printable
 from mockdriver.mounts.private_directory import unmount_volumes
 from mockdriver.runtime import Event, WallRuntime
+
+forward_names(globals())
 
 QUIET_SECONDS = 1.0
 """With --settle, a run ends when the CO has made no call for this long."""

@@ -14,7 +14,10 @@ from contextlib import suppress
 from itertools import count
 from pathlib import Path
 
+from mockdriver.deprecated import forward_names
 from mockdriver.explore.kinds import Injection, run_name
+
+forward_names(globals())
 
 Evidence = Mapping[str, bytes]
 """The content of each file to save for a run, by its relative path."""

@@ -7,9 +7,12 @@ from typing import NamedTuple
 
 from google.protobuf.descriptor import FieldDescriptor
 
+from mockdriver.deprecated import forward_names
 from mockdriver.validation import proto_json
 from mockdriver.validation.errors import InvalidInput, not_allowed
 from mockdriver.validation.field_types import INT64_MAX
+
+forward_names(globals())
 
 _OPERATORS = "<, <=, > and >="
 COMPARISON = f'a comparison such as ">10" or ">=2,<5"; the operators are {_OPERATORS}'
