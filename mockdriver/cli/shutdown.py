@@ -65,10 +65,16 @@ def handling_signals(
 
 
 def interrupt_on_signals() -> contextlib.AbstractContextManager[None]:
-    """Make SIGTERM and SIGHUP raise KeyboardInterrupt, as Ctrl-C does."""
+    """Make SIGTERM and SIGHUP raise KeyboardInterrupt, as Ctrl-C does.
 
-    def interrupt(number: int) -> NoReturn:
-        raise KeyboardInterrupt
+    Only the first signal does. timeout(1) sends two, and the second would interrupt the cleanup.
+    """
+    received: list[int] = []
+
+    def interrupt(number: int) -> None:
+        received.append(number)
+        if len(received) == 1:
+            raise KeyboardInterrupt
 
     return handling_signals(interrupt, (signal.SIGTERM, signal.SIGHUP))
 

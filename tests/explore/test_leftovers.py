@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.explore import leftovers
 from mockdriver.explore.command import started
 from tests.serving import environment
@@ -73,3 +74,15 @@ def test_sighup_stays_ignored_under_nohup(tmp_path):
         (tmp_path / "sent").touch()
 
     assert explore.returncode == 2
+
+
+def test_second_sigterm_does_not_interrupt_the_cleanup():
+    interrupted = []
+    with interrupt_on_signals():
+        for attempt in (1, 2):
+            try:
+                signal.raise_signal(signal.SIGTERM)
+            except KeyboardInterrupt:
+                interrupted.append(attempt)
+
+    assert interrupted == [1]
