@@ -183,6 +183,7 @@ class History:
             if (
                 volume is not None
                 and volume.volume_context is None
+                and not volume.capacity_bytes
                 and volume_id not in self.steps
                 and not self._actual_size(volume_id)
             ):
@@ -251,7 +252,7 @@ class History:
 
     def _deleted(self, call: Call, response: Any) -> None:
         if volume := self.volumes.get(call.request.volume_id):
-            volume.volume_context = None
+            volume.volume_context, volume.capacity_bytes = None, 0
         self.steps.forget_undone(call.request.volume_id)
 
     def _expanded(self, call: Call, response: Any) -> None:

@@ -212,7 +212,9 @@ def test_using_a_disabled_capability_is_a_violation(tmp_path, rule, off, misbeha
 
 
 def test_every_co_rule_has_an_example_violation():
-    assert {rule for rule, *_ in VIOLATIONS + WITHOUT_CAPABILITY} == set(Rule)
+    with_own_test = {Rule.OFFLINE_EXPANSION}
+
+    assert {rule for rule, *_ in VIOLATIONS + WITHOUT_CAPABILITY} | with_own_test == set(Rule)
 
 
 def test_correct_lifecycle_with_retries_has_no_violations(node):

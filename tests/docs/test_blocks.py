@@ -174,7 +174,10 @@ def test_documented_shell_commands_are_make_targets_or_name_their_test(block):
 def test_console_examples_have_no_test_scaffolding():
     scaffolding = re.compile(r"/dev/null|> ?\S+\.txt|\b(kill|sleep|until|sed)\b")
 
-    assert [command for command in COMMANDS if scaffolding.search(command.text)] == []
+    # A reader also edits another project's manifest before applying it.
+    commands = [command for command in COMMANDS if "| kubectl apply" not in command.text]
+
+    assert [command for command in commands if scaffolding.search(command.text)] == []
 
 
 @pytest.mark.parametrize("start", PAUSES)

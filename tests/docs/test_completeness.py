@@ -229,12 +229,17 @@ def test_architecture_lists_every_package() -> None:
 
 
 def test_pages_have_no_stray_tabs_or_trailing_spaces() -> None:
-    go = "".join(block.text for block in all_blocks() if block.language == "go").splitlines()
+    # Go and Makefiles need tabs.
+    tabbed = "".join(
+        block.text
+        for block in all_blocks()
+        if block.language == "go" or block.attributes.get("from", "").endswith("Makefile")
+    ).splitlines()
     found = [
         f"{document}:{number}"
         for document in documents()
         for number, line in enumerate(text_of(document).splitlines(), start=1)
-        if ("\t" in line and line not in go) or line != line.rstrip()
+        if ("\t" in line and line not in tabbed) or line != line.rstrip()
     ]
 
     assert found == []

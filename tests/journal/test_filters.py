@@ -110,7 +110,7 @@ INVALID_FILTERS: list[tuple[dict[str, Any], str]] = [
         'rpc: unknown RPC "ControlerGetNodeInfo", did you mean "ControllerGetNodeInfo"\\?',
     ),
     ({"rpc": "NodeGetInfo", "service": "Controller"}, 'rpc: unknown RPC "NodeGetInfo"'),
-    ({"service": "node"}, 'service: unknown service "node", did you mean "Node"\\?'),
+    ({"service": "Nodes"}, 'service: unknown service "Nodes", did you mean "Node"\\?'),
     ({"code": "OKAY"}, 'code: "OKAY" is not a status code, did you mean "OK"\\?'),
     ({"code": "!17"}, 'code: "17" is not a status code; expected one of: OK, '),
     ({"after": -2}, "after: -2 is not allowed; expected a sequence number or a mark"),

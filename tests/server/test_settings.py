@@ -35,7 +35,8 @@ def options() -> list[Any]:
         parameters += [
             pytest.param(name, option, id=f"{name} {max(option.opts, key=len)}")
             for option in command.params
-            if isinstance(option, click.Option)
+            # An eager option, such as the Go module's request to clean up, is an action.
+            if isinstance(option, click.Option) and not option.is_eager
         ]
     return parameters
 

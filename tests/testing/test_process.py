@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -206,8 +207,7 @@ def test_driver_stops_when_its_parent_process_ends(ending: str) -> None:
     # The parent removes the server's temporary directory on exit, unless it is killed.
     assert path.parent.exists() == (ending == "kill")
     if ending == "kill":
-        (path.parent / "log").unlink()
-        path.parent.rmdir()
+        shutil.rmtree(path.parent)
 
 
 def test_driver_survives_the_exit_of_a_forked_child() -> None:
