@@ -52,6 +52,7 @@ def proxied_kubeconfigs(directory: Path, kubeconfigs: dict[str, Path]) -> dict[s
         except httpx.ConnectError:
             return None
 
+    wait_until((directory / _SOCKET).exists, "the API proxy has a socket")
     server = f"https://{wait_until(address, 'the API proxy is listening')}"
     for name, file in kubeconfigs.items():
         config = json.loads(file.read_bytes())
