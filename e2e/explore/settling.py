@@ -88,6 +88,8 @@ def _discard_pending_work(run: CurrentRun) -> None:
     """
     sidecars = components.sidecars()
     sidecars.pop(NODE_INFO_SIDECAR, None)
+    # If an earlier crash passed for one of these kills, the next run would get the kill's exit.
+    expected = _logged_exits() + Counter(sidecars.keys())
     for process in sidecars.values():
         process.suspend()
     try:
@@ -96,6 +98,11 @@ def _discard_pending_work(run: CurrentRun) -> None:
         with run_record() as record:
             for name, process in sidecars.items():
                 components.kill(name, process, record)
+    wait_until(lambda: expected <= _logged_exits(), "the killed sidecars have exited")
+
+
+def _logged_exits() -> Counter[str]:
+    return Counter(exit.name for exit in components.exits(evidence.run_logs()))
 
 
 def _force_delete(run: CurrentRun, objects: Sequence[Json]) -> Sequence[Json]:
@@ -126,11 +133,7 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
 def _report_exits() -> None:
     with run_record() as record:
         killed = Counter(record.killed)
-
-    def are_logged() -> bool:
-        return killed <= Counter(exit.name for exit in components.exits(evidence.run_logs()))
-
-    wait_until(are_logged, "the killed components have exited")
+    wait_until(lambda: killed <= _logged_exits(), "the killed components have exited")
     logs = evidence.run_logs()
     evidence.save_logs(logs)
     # The number of exits in a crash loop depends on timing, so report each component once.
