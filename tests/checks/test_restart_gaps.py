@@ -1,6 +1,8 @@
 """After a restart, each verdict is either right or warns that its evidence is incomplete."""
 
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 from random import Random
 
@@ -192,3 +194,24 @@ def test_only_faults_that_fired_in_no_process_are_reported(tmp_path, has_state):
     ]
     co.kill_and_restart()
     assert not co.control("Faults.CheckFaults").warnings
+
+
+def test_ctl_timeline_tells_a_node_from_a_volume_after_a_restart():
+    def timeline(name):
+        command = [sys.executable, "-m", "mockdriver", "ctl", "--endpoint", driver.endpoint]
+        result = subprocess.run(
+            [*command, "timeline", name], check=False, capture_output=True, text=True
+        )
+        return result.stdout + result.stderr
+
+    cloud = {"instances": [{"id": "n1", "published": ["v1"]}]}
+    with start({"scenario": "s", "cloud": cloud}) as driver:
+        driver.csi.controller.ControllerUnpublishVolume(volume_id="v1", node_id="n1")
+        driver.restart()
+
+        node, volume = timeline("n1"), timeline("v1")
+
+    assert "timeline of node n1" in node
+    assert "timeline of volume v1" in volume
+    assert "restart" in node
+    assert "unknown" not in node + volume

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable
+from typing import Any
 
 import click
 
@@ -227,17 +228,22 @@ def timeline(session: Session, args: Args) -> None:
     request = read_request(session, "GetTimeline", args)
     response = method(request)
     is_bare_name = request.volume_id in args and not request.node_id
-    if is_bare_name and response.warnings:
+    if is_bare_name and _name_warnings(response):
         as_node = method.request_type()
         as_node.CopyFrom(request)
         as_node.node_id, as_node.volume_id = request.volume_id, ""
         node_response = method(as_node)
-        if node_response.warnings:
-            response.warnings.extend(node_response.warnings)
+        if warnings := _name_warnings(node_response):
+            response.warnings.extend(warnings)
         else:
             response = node_response
     session.warnings += request_warnings.after_call(request, response)
     views.timeline(response, output_format())
+
+
+def _name_warnings(timeline: Any) -> list[str]:
+    """Return a timeline's warnings about a volume or node that is unknown."""
+    return [text for text in timeline.warnings if text != timeline.restart_gap]
 
 
 @subcommand(
