@@ -80,7 +80,8 @@ def test_explore_handles_subtests_and_a_count(module, tmp_path, prefix):
         *[("TestNested", "passed")] * 2,
         *[("TestNested/child", "passed")] * 2,
     ]
-    assert len(list(tmp_path.iterdir())) == (5 if prefix else 1)
+    # One run finds the tests. Each has two runs, and the driver of `shared` has one without calls.
+    assert len(list(tmp_path.iterdir())) == (6 if prefix else 1)
     assert result.stdout.count("Hint: each run repeats the whole command") == len(prefix)
 
 
