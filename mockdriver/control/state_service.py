@@ -76,7 +76,10 @@ class StateService:
         test = request.next_test
         last_sequence = validate(Mark, test.last_sequence, "next_test", "last_sequence")
         with collector_paused():
-            scenario = _load_scenario(test.scenario) if test.HasField("scenario") else None
+            try:
+                scenario = _load_scenario(test.scenario) if test.HasField("scenario") else None
+            except InvalidInput as error:
+                raise error.inside("next_test", "scenario") from None
             self._state.begin_test(scenario, last_sequence, caller)
         _flush_log()
         return pb.ResetResponse()
