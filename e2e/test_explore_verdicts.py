@@ -61,6 +61,19 @@ def test_slow_step_is_not_stuck(clock, calls_at):
     assert waiting.wait_until(lambda: clock.now > 100, "the step")
 
 
+def test_step_is_not_stuck_while_a_controller_works_through_its_objects(clock):
+    waiting = Patience(list, lambda: [f"snapshot-{clock.now // 10}"])
+
+    assert waiting.wait_until(lambda: clock.now > 100, "the step")
+
+
+def test_object_that_alternates_between_states_is_no_progress(clock):
+    waiting = Patience(list, lambda: [int(clock.now) % 2])
+
+    with pytest.raises(WaitTimeout, match="no progress"):
+        waiting.wait_until(lambda: clock.now > 30, "the step")
+
+
 @pytest.mark.parametrize(
     "calls_at",
     [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import cached_property
@@ -54,7 +54,7 @@ class CurrentRun:
         self.namespace = namespace
         self.driver = str(api.get(STORAGE_CLASS, namespace)["provisioner"])
         self.nodes = node_names()
-        self.patience = Patience(self.calls)
+        self.patience = Patience(self.calls, self.object_states)
         with run_record() as record:
             if not record.started:
                 record.started = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S")
@@ -76,6 +76,10 @@ class CurrentRun:
         """Return the objects in the namespace, and the driver's cluster-scoped objects."""
         return [item for kind in _KINDS for item in self.objects_of(kind)]
 
+    def object_states(self) -> list[Hashable]:
+        """Return how far each object has come, without the fields that a retry rewrites."""
+        return [_state(item) for item in self.objects()]
+
     def objects_of(self, kind: Kind) -> list[Json]:
         if "snapshot" in kind.version and not self._has_snapshots:
             return []
@@ -89,6 +93,14 @@ class CurrentRun:
         """Return the driver's entry in a node's CSINode, if it has one."""
         entries = (self.api.find(CSI_NODE, node) or {}).get("spec", {}).get("drivers") or []
         return next((entry for entry in entries if entry["name"] == self.driver), None)
+
+
+def _state(item: Json) -> Hashable:
+    metadata, status = item["metadata"], item.get("status", {})
+    return (
+        *(metadata["uid"], "deletionTimestamp" in metadata, *metadata.get("finalizers", ())),
+        *(status.get(field) for field in ("phase", "readyToUse", "attached")),
+    )
 
 
 def _driver_of(item: Json) -> object:

@@ -33,6 +33,9 @@ from tools import go_programs
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
 """Limits the sidecars' backoff, so that a pending retry is not mistaken for a leak."""
 
+_RATE_LIMIT_FLAGS = ("--kube-api-qps=100", "--kube-api-burst=200")
+"""By default, a sidecar sends 5 requests per second, and a group snapshot alone takes 50."""
+
 _SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
 """Lets csi-provisioner remove its leftover finalizers within a run, instead of after 5 minutes."""
 
@@ -53,7 +56,7 @@ def prepare_snapshots(cluster: Cluster, faults: Faults) -> None:
     if faults is Faults.API:
         snapshots.create_snapshot_crds(cluster.api)
     else:
-        cluster.start_snapshot_controller(_RETRY_FLAGS)
+        cluster.start_snapshot_controller([*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
 
 
 def prepare(
@@ -111,6 +114,7 @@ def _start_sidecars(
     flags = [*_RETRY_FLAGS, *(_ACTION_FLAGS if faults is Faults.ACTIONS else ())]
     if environment.gate:
         environment.start_node_info(flags)
+    flags += _RATE_LIMIT_FLAGS
     sweep = []
     if exploration.has_snapshots:
         sweep = cluster.programs.supported_flags("csi-provisioner", _SWEEP_FLAG)
@@ -118,7 +122,7 @@ def _start_sidecars(
     for sidecar in exploration.sidecars:
         environment.start_sidecar(sidecar, flags)
     if exploration.has_snapshots and faults is Faults.API:
-        environment.start_sidecar(snapshots.CONTROLLER, _RETRY_FLAGS)
+        environment.start_sidecar(snapshots.CONTROLLER, [*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
 
 
 def _follow_logs(

@@ -18,6 +18,9 @@ _PATIENCE_SECONDS = "15"
 _MAX_INJECTED_ERRORS = 5
 """A fault that fails this many calls does not end by itself, so waiting longer is pointless."""
 
+_QUIET_SECONDS = 2.0
+"""How long a step is quiet before its objects are listed, which takes several requests."""
+
 _FIRST_POLL_SECONDS = 0.1
 _MAX_POLL_SECONDS = 1.0
 _MAX_PAUSE_SECONDS = 1.5
@@ -33,14 +36,18 @@ _Result = TypeVar("_Result")
 
 
 class Patience:
-    """Waits for as long as a run makes progress. `calls` returns the run's CSI calls so far.
+    """Waits for as long as a run makes progress.
 
-    Progress is a call in flight, or a call that succeeds for the first time. Retries that fail and
-    repeated calls are no progress, so every wait ends.
+    `calls` returns the run's CSI calls so far, and `states` the state of each of its API objects.
+    Progress is a call in flight, a call that succeeds for the first time, or a state that is new.
+    Retries that fail and repeated calls are no progress, so every wait ends.
     """
 
-    def __init__(self, calls: Callable[[], Sequence[Call]]) -> None:
+    def __init__(
+        self, calls: Callable[[], Sequence[Call]], states: Callable[[], Iterable[Hashable]] = tuple
+    ) -> None:
         self._calls = calls
+        self._states = states
         self._seconds = float(os.environ.get(PATIENCE_VARIABLE) or _PATIENCE_SECONDS)
 
     def wait_until(
@@ -59,6 +66,8 @@ class Patience:
         while not (result := condition()):
             calls = self._calls()
             current = {*milestones(), *(_subject(call) for call in calls if call.code == "OK")}
+            if waited >= _QUIET_SECONDS:
+                current.update(self._states())
             if not current <= reached or any(call.code == "RUNNING" for call in calls):
                 waited = 0.0
             reached |= current

@@ -51,7 +51,7 @@ def _wait_for_cleanup(run: CurrentRun) -> bool:
 
     def is_clean() -> bool:
         response = run.control.journal.ExpectNoLeaks(after=run.after, timeout="0s")
-        remaining[:] = [leak.description for leak in response.leaks] or map(_state, run.objects())
+        remaining[:] = [leak.description for leak in response.leaks] or run.object_states()
         return not remaining and all(call.code != "RUNNING" for call in run.calls())
 
     def wait() -> None:
@@ -65,11 +65,6 @@ def _wait_for_cleanup(run: CurrentRun) -> bool:
             wait()
         return True
     return False
-
-
-def _state(item: Json) -> Hashable:
-    metadata = item["metadata"]
-    return (metadata["uid"], "deletionTimestamp" in metadata, *metadata.get("finalizers", ()))
 
 
 def _describe(item: Json) -> str:
