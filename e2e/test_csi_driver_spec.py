@@ -9,7 +9,7 @@ import pytest
 
 from e2e.cluster.namespace import ENVIRONMENT_LABEL
 from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CSI_DRIVER, POD, Kind
+from e2e.objects.kinds import CAPACITY, CSI_DRIVER, POD
 from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
 from tools.real_node import unavailable_reason
@@ -29,7 +29,6 @@ cloud:
 TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
 POD_NAME = "csi.storage.k8s.io/pod.name"
 JWT_PREFIX = "eyJhbGci"
-CAPACITY = Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities", namespaced=True)
 
 
 @pytest.fixture(scope="module")
@@ -111,10 +110,9 @@ def test_service_account_tokens_are_sent_on_republish_and_never_logged(shared, f
         assert JWT_PREFIX not in log.read_text(encoding="utf-8")
 
 
-def test_storage_capacity_keeps_a_pod_out_of_a_full_zone(shared, monkeypatch):
+def test_storage_capacity_keeps_a_pod_out_of_a_full_zone(shared):
     namespace = shared.namespace
     namespace.create(storage_class(shared.name, driver=shared.driver_name))
-    monkeypatch.setenv("NAMESPACE", shared.name)
     shared.start_sidecar(
         "csi-provisioner",
         ["--enable-capacity", "--capacity-ownerref-level=-1", "--capacity-poll-interval=1s"],

@@ -16,8 +16,9 @@ import pytest
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.explore.explorations import Faults
+from e2e.explore.explore_command import explore_command
 from e2e.explore.kubernetes_session import supervise
-from e2e.explore.kubernetes_setup import explore_command, prepare
+from e2e.explore.kubernetes_setup import prepare
 from e2e.explore.patience import PATIENCE_VARIABLE
 from e2e.explore.reproduction import reproduce_option
 from e2e.objects.kinds import CLAIM, Json

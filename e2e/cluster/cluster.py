@@ -34,7 +34,7 @@ class Cluster:
         self._numbers = itertools.count(1)
         plane.start_etcd()
         plane.start_api_server(gate=programs.gate)
-        plane.start_controllers()
+        self._controllers = plane.start_controllers()
         plane.start_scheduler()
         self._sidecars = {
             name: self.create_account(name, rules) for name, rules in SIDECAR_RULES.items()
@@ -70,6 +70,11 @@ class Cluster:
         """Kill the API server, and start it with the KEP-6011 feature gate on or off."""
         self._plane.api_server.kill()
         self._plane.start_api_server(gate=gate)
+
+    def restart_controllers(self, proxy: str | None = None) -> None:
+        """Kill kube-controller-manager, and start it again. `proxy` is an API proxy's URL."""
+        self._controllers.kill()
+        self._controllers = self._plane.start_controllers(proxy)
 
     def start_snapshot_controller(self, flags: Sequence[str] = ()) -> None:
         """Install the snapshot CRDs and controller. Call it before starting a snapshot sidecar."""

@@ -19,6 +19,8 @@ from e2e.cluster.reserved_port import LOOPBACK, reserved_port
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CLUSTER_ROLE, NAMESPACE
 
+CONTROLLER_MANAGER = "kube-controller-manager"
+
 _START_SECONDS = 120
 
 _ETCD_SOCKET, _ETCD_PEER_SOCKET = "etcd:0", "etcd-peers:0"
@@ -105,11 +107,13 @@ class ControlPlane:
         self.api = Api(self.api_access.server, self.api_access.token, self.api_access.ca_file)
         self._wait(lambda: _is_ready(self.api), "a ready API server")
 
-    def start_controllers(self) -> Process:
-        """Start kube-controller-manager, without a listening port."""
+    def start_controllers(self, proxy: str | None = None) -> Process:
+        """Start kube-controller-manager, without a listening port. `proxy` is a proxy's URL."""
+        access = self.api_access.through(proxy, CONTROLLER_MANAGER) if proxy else self.api_access
+        kubeconfig = self._directory / "controllers.kubeconfig"
         return self._start(
-            "kube-controller-manager",
-            f"--kubeconfig={self._kubeconfig('controllers', users.CONTROLLER_MANAGER)}",
+            CONTROLLER_MANAGER,
+            f"--kubeconfig={access.write_kubeconfig(kubeconfig, users.CONTROLLER_MANAGER)}",
             f"--root-ca-file={self.api_access.ca_file}",
             # The built-in RBAC roles are bound to one ServiceAccount per controller.
             "--use-service-account-credentials=true",
@@ -121,9 +125,10 @@ class ControlPlane:
 
     def start_scheduler(self) -> Process:
         """Start kube-scheduler, without a listening port."""
+        kubeconfig = self._directory / "scheduler.kubeconfig"
         return self._start(
             "kube-scheduler",
-            f"--kubeconfig={self._kubeconfig('scheduler', users.SCHEDULER)}",
+            f"--kubeconfig={self.api_access.write_kubeconfig(kubeconfig, users.SCHEDULER)}",
             "--leader-elect=false",
             "--secure-port=0",
             "--v=2",
@@ -131,9 +136,6 @@ class ControlPlane:
 
     def _start(self, name: str, *flags: str) -> Process:
         return self._processes.start(name, self._programs.command(name, *flags))
-
-    def _kubeconfig(self, name: str, user: users.User) -> Path:
-        return self.api_access.write_kubeconfig(self._directory / f"{name}.kubeconfig", user)
 
     def _wait(self, condition: Callable[[], bool], description: str) -> None:
         def poll() -> bool:

@@ -17,9 +17,10 @@ from e2e.cluster.node import HollowNodes, Node, NodeKind
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
 from e2e.cluster.real_nodes import KUBELET_DIRECTORY, RealNodes
+from e2e.cluster.reserved_port import LOOPBACK
 from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.cluster.users import KUBELET, NODE_INFO_SIDECAR
 from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 
 DOMAIN = "csi.example.com"
@@ -53,6 +54,7 @@ class DriverEnvironment:
         self.sidecars: list[Sidecar] = []
         self._restarts_left = _MAX_RESTARTS
         self._api = plane.api
+        self._api_access = plane.api_access
         self._programs = programs
         self._driver: MockDriver | None = None
         self.kubelets = self.directory / "k"
@@ -140,8 +142,14 @@ class DriverEnvironment:
             command = [sys.executable, "-m", "mockdriver", name, *flags]
         else:
             command = self._programs.command(name, "--v=4", *flags)
-        self.sidecars.append(Sidecar(name, command, self.processes))
+        self.sidecars.append(Sidecar(name, command, self.processes, self.name))
         return self.sidecars[-1]
+
+    def proxy_kubelets(self, port: int) -> None:
+        """Make the kubelets that start later use the API proxy on this port of loopback."""
+        access = self._api_access.through(f"https://{LOOPBACK}:{port}", KUBELET)
+        self._hollow = HollowNodes(access, self._programs)
+        self.real.proxy_port = port
 
     def start_nodes(self, instances: Sequence[str], *, registered: bool = True) -> list[Node]:
         """Start a hollow node, which runs no containers, for each instance.

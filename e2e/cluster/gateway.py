@@ -10,20 +10,15 @@ import itertools
 import json
 import socket
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
-from threading import Thread
 from typing import Self
 
+from e2e.cluster.forwarding import Connect, forward
 from e2e.cluster.linux import has_own_network, network_of
 from e2e.cluster.reserved_port import LOOPBACK
 from e2e.cluster.waiting import wait_until
 
 _API_PORT = 443
-_CHUNK_BYTES = 1 << 16
-
-_Connect = Callable[[socket.socket], socket.socket]
-"""Takes an accepted connection and returns the upstream connection to proxy it to."""
 
 
 class Gateway:
@@ -53,17 +48,19 @@ class Gateway:
         """Allocate a node address. The node's pods use the rest of its /24 subnet."""
         return f"10.244.{next(self._numbers)}.1"
 
-    def add_node(self, address: str, process: int) -> None:
+    def add_node(self, address: str, process: int, proxy_port: int | None = None) -> None:
         """Proxy traffic between the API server and the node with this IP address.
 
         `process` is the PID of the node's machine.py process. This method first waits until that
-        process has entered its own network namespace.
+        process has entered its own network namespace. With `proxy_port`, the node's requests go to
+        that port on loopback instead of the API server's.
         """
         wait_until(lambda: has_own_network(process), "the node has a network namespace")
         self._nodes[address] = process
         with network_of(process):
             listener = socket.create_server(("", _API_PORT))
-        self._serve(listener, lambda _: socket.create_connection((LOOPBACK, self._port)))
+        port = proxy_port or self._port
+        self._serve(listener, lambda _: socket.create_connection((LOOPBACK, port)))
 
     def add_service(self, router: int, address: str, port: int, pod: Callable[[], str]) -> None:
         """Forward connections from a Service's address and port to a pod, as kube-proxy would.
@@ -98,9 +95,9 @@ class Gateway:
         client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
         return upstream
 
-    def _serve(self, listener: socket.socket, connect: _Connect) -> None:
+    def _serve(self, listener: socket.socket, connect: Connect) -> None:
         self._listeners.append(listener)
-        _in_background(_accept, listener, connect)
+        forward(listener, connect)
 
 
 def _egress_selector(path: Path) -> dict[str, object]:
@@ -110,32 +107,3 @@ def _egress_selector(path: Path) -> dict[str, object]:
         "kind": "EgressSelectorConfiguration",
         "egressSelections": [{"name": "cluster", "connection": connection}],
     }
-
-
-def _accept(listener: socket.socket, connect: _Connect) -> None:
-    with suppress(OSError):  # the listener was closed
-        while True:
-            _in_background(_proxy, listener.accept()[0], connect)
-
-
-def _proxy(client: socket.socket, connect: _Connect) -> None:
-    with client, suppress(OSError, KeyError, ValueError), connect(client) as upstream:
-        responses = _in_background(_pump, upstream, client)
-        _pump(client, upstream)
-        responses.join()
-
-
-def _pump(source: socket.socket, target: socket.socket) -> None:
-    if target.family == socket.AF_INET:
-        target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    with suppress(OSError):
-        while data := source.recv(_CHUNK_BYTES):
-            target.sendall(data)
-    with suppress(OSError):
-        target.shutdown(socket.SHUT_WR)
-
-
-def _in_background(function: Callable[..., None], *arguments: object) -> Thread:
-    thread = Thread(target=function, args=arguments, daemon=True)
-    thread.start()
-    return thread

@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from tools.kubernetes_programs import BINARIES, sidecar_names
@@ -53,6 +54,8 @@ class Programs:
     """A csi-attacher that implements KEP-6011. It replaces the node-info sidecar."""
     release: Release | None = None
     """A prebuilt Kubernetes. With it, the only pinned binaries in use are the sidecars."""
+    flags: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """Additional flags by program. Those in a file come later, so they take precedence."""
 
     @classmethod
     def from_environment(cls) -> Programs:
@@ -103,4 +106,5 @@ class Programs:
     def _extra_flags(self, name: str) -> list[str]:
         files = [directory / f"{name}.flags" for directory in self.directories]
         texts = [file.read_text(encoding="utf-8") for file in files if file.is_file()]
-        return [line.strip() for text in texts for line in text.splitlines() if line.strip()]
+        lines = [line.strip() for text in texts for line in text.splitlines() if line.strip()]
+        return [*self.flags.get(name, ()), *lines]

@@ -9,7 +9,7 @@ import json
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, replace
 from functools import cached_property
@@ -84,6 +84,10 @@ class RealNodes:
         If None, each kubelet uses `Node.directory`, which has the same path on the host, so that a
         driver on the host can use the paths in the kubelet's requests.
         """
+        self.kubelet_settings: Mapping[str, object] = {}
+        """Fields that override those of the KubeletConfiguration, for nodes that start later."""
+        self.proxy_port: int | None = None
+        """The port of an API proxy on loopback, for nodes that start later."""
 
     @property
     def started(self) -> bool:
@@ -166,9 +170,11 @@ class RealNodes:
         _write(directory / "networks" / "pods.conflist", _pod_network(address))
         kubeconfig = directory / "kubeconfig"
         api_access = replace(self._plane.api_access, server=f"https://{API_ADDRESS}")
+        if self.proxy_port is not None:
+            api_access = api_access.through(api_access.server, users.KUBELET)
         api_access.write_kubeconfig(kubeconfig, users.kubelet(node.name))
         cgroup = f"{self._run.path.name}/{node.name}"
-        _write(directory / "kubelet.json", _kubelet(directory, cgroup))
+        _write(directory / "kubelet.json", {**_kubelet(directory, cgroup), **self.kubelet_settings})
         kubelet = self._programs.command(
             "kubelet",
             f"--config={directory}/kubelet.json",
@@ -203,7 +209,7 @@ class RealNodes:
 
     def connect(self, node: Node) -> None:
         """Wait for the node's network namespace, then connect it to the gateway and router."""
-        self._plane.gateway.add_node(self._addresses[node.name], node.process.pid)
+        self._plane.gateway.add_node(self._addresses[node.name], node.process.pid, self.proxy_port)
         self.router.add_node(self._addresses[node.name], node.process.pid)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -17,15 +18,19 @@ _TOKEN_SECONDS = 365 * 24 * 3600
 class Sidecar:
     """A sidecar that tests can stop, kill and start again."""
 
-    def __init__(self, name: str, command: Sequence[str], processes: Processes) -> None:
+    def __init__(
+        self, name: str, command: Sequence[str], processes: Processes, namespace: str
+    ) -> None:
         self.name = name
+        # csi-provisioner creates its CSIStorageCapacity objects in this namespace.
+        self._variables = {**os.environ, "NAMESPACE": namespace}
         self._command = command
         self._processes = processes
         self.start()
 
     def start(self) -> None:
         """Start the process without waiting for it."""
-        self.process: Process = self._processes.start(self.name, self._command)
+        self.process: Process = self._processes.start(self.name, self._command, self._variables)
 
     def restart_after_exit(self) -> None:
         """Wait for the sidecar to exit after it has lost its driver, then restart it."""

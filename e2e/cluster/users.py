@@ -7,7 +7,7 @@ with impersonation, which limits their permissions and needs no API server resta
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import yaml
@@ -17,6 +17,7 @@ from tools.bootstrap import ROOT
 
 SIDECAR_NAMESPACE = "kube-system"
 NODE_INFO_SIDECAR = "node-info-sidecar"
+KUBELET = "kubelet"
 
 _NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.yaml"
 _SNAPSHOTTER_RBAC = ROOT / "deploy" / "components" / "snapshots" / "rbac.yaml"
@@ -53,6 +54,10 @@ class ApiAccess:
     server: str
     ca_file: Path
     token: str
+
+    def through(self, server: str, component: str) -> ApiAccess:
+        """Return a component's access through the tools/go/api-proxy at the URL `server`."""
+        return replace(self, server=f"{server}/{component}")
 
     def write_kubeconfig(self, path: Path, user: User | None = None) -> Path:
         """Write a kubeconfig with this token. If `user` is given, it impersonates that user."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from pathlib import Path
 
 from e2e.cluster.cluster import running_cluster
@@ -22,8 +23,8 @@ from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import nomad
 from e2e.explore.actions import ACTIONS
-from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults
-from e2e.explore.kubernetes_session import Session
+from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults, default_names
+from e2e.explore.kubernetes_session import Session, control_plane_programs
 from e2e.explore.nomad import CANNOT_EXPLORE
 from e2e.explore.reproduction import reproduce_option
 from e2e.prepare import prepare_explore
@@ -43,13 +44,14 @@ def main(arguments: list[str]) -> int:
     if names:
         real_nodes = any(EXPLORATIONS[name].real_nodes for name in names)
         prepare_explore(Programs.from_environment(), real_nodes=real_nodes)
-    if Faults.API in options.families:
+    if {Faults.API, Faults.CONTROLLERS} & set(options.families):
         go_programs.program("api-proxy")
     handle_termination_signals()
     codes: dict[str, int] = {}
     try:
         for faults in options.families if names else ():
-            codes |= _explore_kubernetes(names, faults, options, explore_options)
+            selected = options.defaults.get(faults, names)
+            codes |= _explore_kubernetes(selected, faults, options, explore_options)
         if NOMAD in options.names:
             own = _workload_options(NOMAD, Faults.ERRORS, options, explore_options)
             findings = f"--findings={options.findings / NOMAD}"
@@ -105,8 +107,12 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     )
     parser.set_defaults(families=[Faults.ERRORS])
     options = parser.parse_intermixed_args(arguments)
-    default_names = EXPLORATIONS if len(options.families) > 1 else DEFAULT_EXPLORATIONS
-    options.names = list(dict.fromkeys(options.names or default_names))
+    everything = len(options.families) > 1
+    options.defaults = {
+        faults: default_names(faults, everything=everything)
+        for faults in (() if options.names else options.families)
+    }
+    options.names = list(dict.fromkeys(chain(options.names, *options.defaults.values())))
     if options.families != [Faults.ERRORS] and NOMAD in options.names:
         parser.error(f"{NOMAD} supports only injected errors; omit the option that selects others")
     for name in options.names:
@@ -121,8 +127,10 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
 
 _FAULT_OPTIONS = {
     Faults.ACTIONS: f"inject no errors, but act while each call is held: {', '.join(ACTIONS)}",
-    Faults.API: "delay each watch of each sidecar, and make each write fail, time out or conflict",
-    Faults.STARTUP: "restart each sidecar while the whole driver is slow or unavailable",
+    Faults.API: "delay each watch of a sidecar or kubelet, and make each write fail, time out or "
+    "conflict",
+    Faults.STARTUP: "restart each sidecar or kubelet while the whole driver is slow or unavailable",
+    Faults.CONTROLLERS: "inject the API faults into kube-controller-manager, by default for mount",
 }
 
 
@@ -141,7 +149,7 @@ def _explore_kubernetes(
         print(f"\n=== {faults}", flush=True)
     with (
         run_directory() as directory,
-        running_cluster(directory, Programs.from_environment()) as cluster,
+        running_cluster(directory, control_plane_programs(names)) as cluster,
     ):
         codes = Session(cluster, faults, findings, workload_options).explore(names)
     return {" ".join(_arguments(name, faults)): code for name, code in codes.items()}

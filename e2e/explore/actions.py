@@ -9,30 +9,21 @@ import argparse
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from fnmatch import fnmatchcase
 
 from e2e.cluster.api import Api
-from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.cluster.users import KUBELET
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import components
 from e2e.explore.current_run import connect, node_names
+from e2e.explore.driver_relay import OUTAGE_SECONDS
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import RunRecord, run_record
 from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE
+from mockdriver.client import ControlClient
+from mockdriver.control.v1.faults_pb2 import Fault
 
 _REACTION_SECONDS = 3.0
 """How long controllers get to react to a deletion that a finalizer keeps from finishing."""
-
-_SIDECARS = {
-    "CreateVolume": ["csi-provisioner"],
-    "DeleteVolume": ["csi-provisioner"],
-    "Controller*ublishVolume": ["csi-attacher"],
-    "ControllerExpandVolume": ["csi-resizer"],
-    "ControllerModifyVolume": ["csi-resizer"],
-    "*Snapshot": ["csi-snapshotter"],
-    "ControllerGetNodeInfo": [NODE_INFO_SIDECAR, "csi-attacher"],
-}
-"""The possible callers of each controller RPC. The first one that is running made the call."""
 
 
 def delete_workload(api: Api, namespace: str, record: RunRecord) -> None:
@@ -49,19 +40,35 @@ def delete_sources(api: Api, namespace: str, record: RunRecord) -> None:
 
 
 def delete_node(api: Api, namespace: str, record: RunRecord) -> str:
-    """Delete the node that the scheduler has selected for the first claim, and return its name."""
-    claim = api.get(CLAIM, record.created[0][1], namespace)
-    node = str(claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"])
+    """Delete the only node, or the one that the first claim has selected. Return its name."""
+    node, *others = node_names().values()
+    if others:
+        claim = api.get(CLAIM, record.created[0][1], namespace)
+        node = claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"]
     api.delete(NODE, node)
     wait_until(lambda: api.find(CSI_NODE, node) is None, f"the CSINode of {node} is gone")
     return node
 
 
 def recreate_node(api: Api, namespace: str, record: RunRecord) -> None:
-    """Delete the selected node, and restart its kubelet, which registers it under the same name."""
+    """Delete a node, and restart its kubelet, which registers it under the same name."""
     node = delete_node(api, namespace, record)
     (instance,) = (instance for instance, name in node_names().items() if name == node)
     components.kill_kubelet(instance, record)
+
+
+def stop_driver(api: Api, namespace: str, record: RunRecord) -> None:
+    """Take the whole driver down for a moment: the controller, and the plugin of each node.
+
+    The sidecars lose their connection. A kubelet gets UNAVAILABLE, and registers the plugin again.
+    """
+    outage = Fault(rpc="Node*", code="UNAVAILABLE", lifetime=f"{OUTAGE_SECONDS}s", optional=True)
+    with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
+        control.faults.CreateFault(fault=outage)
+    record.disconnected += components.sidecars()
+    components.kill_relay(record)
+    for instance in node_names():
+        components.unregister_plugin(instance)
 
 
 def _delete(api: Api, namespace: str, objects: Sequence[tuple[str, str]]) -> None:
@@ -78,10 +85,10 @@ def _delete(api: Api, namespace: str, objects: Sequence[tuple[str, str]]) -> Non
 def kill_caller(record: RunRecord) -> None:
     """Send SIGKILL to the kubelet or sidecar that made the held call. The cluster restarts it."""
     rpc = os.environ["MOCKDRIVER_HELD_RPC"]
-    if rpc.startswith("Node"):
+    names = components.callers(rpc)
+    if KUBELET in names:
         components.kill_kubelet(os.environ["MOCKDRIVER_HELD_NODE"], record)
         return
-    (names,) = (names for pattern, names in _SIDECARS.items() if fnmatchcase(rpc, pattern))
     running = components.sidecars()
     caller = next((name for name in names if name in running), None)
     if caller is None:
@@ -89,27 +96,27 @@ def kill_caller(record: RunRecord) -> None:
     components.kill(caller, running[caller], record)
 
 
-_Deletion = Callable[[Api, str, RunRecord], object]
+_Change = Callable[[Api, str, RunRecord], object]
 
-ACTIONS: Mapping[str, tuple[_Deletion | None, bool]] = {
+GENERAL_ACTIONS: Mapping[str, tuple[_Change | None, bool]] = {
     "delete-workload": (delete_workload, False),
     "delete-sources": (delete_sources, False),
     "kill-caller": (None, True),
     "delete-workload-and-kill": (delete_workload, True),
     "delete-sources-and-kill": (delete_sources, True),
+    "stop-driver": (stop_driver, False),
+}
+"""What each action changes, and whether it then kills the caller. Every workload gets these.
+
+The change comes first, so that the restarted caller is certain to see it.
+"""
+
+ACTIONS: Mapping[str, tuple[_Change | None, bool]] = {
+    **GENERAL_ACTIONS,
     "delete-node": (delete_node, False),
     "delete-node-and-kill": (delete_node, True),
     "recreate-node": (recreate_node, False),
 }
-"""What each action deletes, and whether it then kills the caller.
-
-The deletion comes first, so that the restarted caller is certain to see it.
-"""
-
-
-def names(*, selects_node: bool) -> list[str]:
-    """Return the actions for a workload, depending on whether its claim has a selected node."""
-    return [name for name in ACTIONS if selects_node or "node" not in name]
 
 
 def main() -> None:
@@ -117,11 +124,11 @@ def main() -> None:
     parser.add_argument("name", choices=ACTIONS)
     parser.add_argument("namespace")
     options = parser.parse_args()
-    delete, kills = ACTIONS[options.name]
+    change, kills = ACTIONS[options.name]
     with run_record() as record:
         record.has_acted = True
-        if delete is not None:
-            delete(connect(), options.namespace, record)
+        if change is not None:
+            change(connect(), options.namespace, record)
         if kills:
             kill_caller(record)
 

@@ -11,7 +11,15 @@ from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import evidence
 from e2e.explore.current_run import CurrentRun
 from e2e.explore.run_record import report_problem
-from e2e.objects.kinds import ATTACHMENT, ATTRIBUTES_CLASS, CLAIM, VOLUME, Json
+from e2e.objects.kinds import (
+    ATTACHMENT,
+    ATTRIBUTES_CLASS,
+    CAPACITY,
+    CLAIM,
+    CSI_DRIVER,
+    VOLUME,
+    Json,
+)
 from mockdriver.client import Call
 from mockdriver.control.v1.cloud_pb2 import Disk
 
@@ -21,6 +29,8 @@ _MUTABLE_TAG = "csi-mutable-parameter/"
 _UNFINISHED = ("modifyVolumeStatus", "allocatedResourceStatuses")
 """The fields of a claim's status that describe an operation in progress."""
 _UNFINISHED_CONDITION = re.compile("Resiz|Modify")
+
+_BINARY_SUFFIXES = ("", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei")
 
 
 class Difference(NamedTuple):
@@ -33,7 +43,11 @@ def check(run: CurrentRun) -> None:
     found: list[Difference] = []
 
     def agrees() -> bool:
-        found[:] = [*_volume_differences(run), *_limit_differences(run)]
+        found[:] = [
+            *_volume_differences(run),
+            *_limit_differences(run),
+            *_capacity_differences(run),
+        ]
         return not found
 
     with suppress(WaitTimeout):
@@ -119,14 +133,38 @@ def compare_attachments(
 def _limit_differences(run: CurrentRun) -> Iterator[Difference]:
     """Check each node's limit. It may or may not count the attachments that earlier runs leaked."""
     for instance, node in run.nodes.items():
-        if registration := run.registration(node):
+        if run.registration(node):
             info = run.control.cloud.GetNodeInfo(node_id=instance)
-            count, highest = (
-                registration.get("allocatable", {}).get("count"),
-                info.max_volumes_per_node,
-            )
+            count, highest = run.limit(node), info.max_volumes_per_node
             if count not in range(highest - len(info.published_volumes), highest + 1):
                 yield Difference("limit", f"{node} has the limit {count}, not {highest}")
+
+
+def _capacity_differences(run: CurrentRun) -> Iterator[Difference]:
+    if run.api.get(CSI_DRIVER, run.driver)["spec"].get("storageCapacity"):
+        cloud = run.control.cloud
+        used = {cloud.GetInstance(id=instance).zone for instance in run.nodes}
+        free = {zone.name: zone.available_gib for zone in cloud.ListZones().zones}
+        capacities = run.api.all(CAPACITY, run.namespace)
+        yield from compare_capacities(capacities, {zone: free[zone] for zone in used})
+
+
+def compare_capacities(
+    capacities: Sequence[Json], free_gib: Mapping[str, int]
+) -> Iterator[Difference]:
+    """Check that each zone has one CSIStorageCapacity, with the zone's free capacity."""
+    in_api = sorted(
+        (*item["nodeTopology"]["matchLabels"].values(), _gib(item["capacity"]))
+        for item in capacities
+    )
+    if in_api != (in_cloud := sorted(free_gib.items())):
+        yield Difference("capacity", f"the free GiB by zone are {in_api}, not {in_cloud}")
+
+
+def _gib(quantity: str) -> float:
+    """Convert a quantity such as `1Pi`, in the form that csi-provisioner writes, to GiB."""
+    number = quantity.rstrip("KMGTPEi")
+    return int(number) * 1024.0 ** (_BINARY_SUFFIXES.index(quantity[len(number) :]) - 3)
 
 
 def changed_topologies(calls: Sequence[Call]) -> Iterator[Difference]:

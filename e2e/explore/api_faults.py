@@ -1,4 +1,4 @@
-"""Inject faults between the sidecars and the API server, through tools/go/api-proxy.
+"""Inject faults between the components and the API server, through tools/go/api-proxy.
 
 The run without faults shows which watches and writes a workload has. A fault's name gives the
 component, the verb, the resource and the position, as in `csi-resizer/patch/persistentvolumes:2:
@@ -17,6 +17,7 @@ from e2e.cluster.waiting import wait_until
 from e2e.explore.run_record import (
     current_fault,
     environment_directory,
+    faulted_components,
     offer_faults,
     report_fault_reached,
 )
@@ -24,6 +25,10 @@ from e2e.explore.run_record import (
 KINDS = ("delayed-watch", "failed-write", "lost-write", "conflicting-write")
 
 _SOCKET = "api-proxy.sock"
+
+_HEARTBEAT = "kubelet/patch/nodes/status"
+_MAX_HEARTBEATS = 3
+"""The kubelet repeats this write every second, so only the first few get faults."""
 
 
 def proxy_flags(directory: Path, kubeconfig: Path, key: Path) -> list[str]:
@@ -43,8 +48,8 @@ def proxy_flags(directory: Path, kubeconfig: Path, key: Path) -> list[str]:
     ]
 
 
-def proxied_kubeconfigs(directory: Path, kubeconfigs: dict[str, Path]) -> dict[str, Path]:
-    """Wait for the proxy, and return copies of the components' kubeconfigs that name it."""
+def proxy_port(directory: Path) -> int:
+    """Wait until the proxy is listening on loopback, and return its port."""
 
     def address() -> object:
         try:
@@ -53,7 +58,11 @@ def proxied_kubeconfigs(directory: Path, kubeconfigs: dict[str, Path]) -> dict[s
             return None
 
     wait_until((directory / _SOCKET).exists, "the API proxy has a socket")
-    server = f"https://{wait_until(address, 'the API proxy is listening')}"
+    return int(str(wait_until(address, "the API proxy is listening")).rpartition(":")[2])
+
+
+def proxied(directory: Path, kubeconfigs: dict[str, Path], server: str) -> dict[str, Path]:
+    """Return copies of the components' kubeconfigs that name the proxy at the URL `server`."""
     for name, file in kubeconfigs.items():
         config = json.loads(file.read_bytes())
         config["clusters"][0]["cluster"]["server"] = f"{server}/{name}"
@@ -71,9 +80,16 @@ def end() -> None:
     """Remove the fault, and tell `mockdriver explore` what the proxy has observed."""
     if (environment_directory() / _SOCKET).exists():
         observed = _request(environment_directory(), "POST", "/run")
-        offer_faults(sorted(observed["faults"]))
+        offer_faults(sorted(filter(_is_offered, observed["faults"])))
         if observed["reached"]:
             report_fault_reached()
+
+
+def _is_offered(fault: str) -> bool:
+    target, position, _ = fault.split(":")
+    if target == _HEARTBEAT and int(position) > _MAX_HEARTBEATS:
+        return False
+    return target.partition("/")[0] in faulted_components()
 
 
 def _request(directory: Path, method: str, path: str, **query: str) -> Any:

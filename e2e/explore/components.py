@@ -5,19 +5,37 @@ from __future__ import annotations
 import signal
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import psutil
 
 from e2e.cluster.exits import Exit, exits_in
 from e2e.cluster.processes import command_lines
-from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.cluster.users import KUBELET, NODE_INFO_SIDECAR
 from e2e.cluster.waiting import wait_until
+from e2e.explore import driver_relay
 from e2e.explore.run_record import RunRecord, environment_directory
 
-KUBELET = "kubelet"
 _NODE_MARK = "-on-"
 """Part of every node's name, which is also the name of a hollow node's process."""
+
+_CALLERS = {
+    "CreateVolume": ["csi-provisioner"],
+    "DeleteVolume": ["csi-provisioner"],
+    "Controller*ublishVolume": ["csi-attacher"],
+    "ControllerExpandVolume": ["csi-resizer"],
+    "ControllerModifyVolume": ["csi-resizer"],
+    "*Snapshot": ["csi-snapshotter"],
+    "ControllerGetNodeInfo": [NODE_INFO_SIDECAR, "csi-attacher"],
+    "Node*": [KUBELET],
+}
+
+
+def callers(rpc: str) -> list[str]:
+    """Return the possible callers of an RPC. The first one that is running makes the call."""
+    (names,) = (names for pattern, names in _CALLERS.items() if fnmatchcase(rpc, pattern))
+    return names
 
 
 def sidecars() -> dict[str, psutil.Process]:
@@ -34,6 +52,12 @@ def kubelet_directory(instance: str) -> Path:
     return environment_directory() / "k" / instance
 
 
+def unregister_plugin(instance: str) -> None:
+    """Make the kubelet unregister the node plugin, which then recreates its socket."""
+    for socket in kubelet_directory(instance).glob("plugins_registry/*.sock"):
+        socket.unlink(missing_ok=True)
+
+
 def kill_kubelet(instance: str, record: RunRecord) -> None:
     """Kill the kubelet of a real or hollow node. If it is restarting, wait for it first."""
     flag = f"-root-dir={kubelet_directory(instance)}"
@@ -45,6 +69,15 @@ def kill_kubelet(instance: str, record: RunRecord) -> None:
         return None
 
     kill(KUBELET, wait_until(running, f"the kubelet of {instance} is running"), record)
+
+
+def kill_relay(record: RunRecord) -> None:
+    socket = str(environment_directory() / driver_relay.SOCKET)
+
+    def running() -> psutil.Process | None:
+        return next((process for process, command in command_lines() if socket in command), None)
+
+    kill(driver_relay.NAME, wait_until(running, "the relay is running"), record)
 
 
 def kill(name: str, process: psutil.Process, record: RunRecord) -> None:

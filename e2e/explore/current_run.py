@@ -67,10 +67,13 @@ class CurrentRun:
 
     def calls(self) -> list[Call]:
         """Return the run's latest CSI calls, except those that components only poll with."""
+        return [call for call in self.all_calls() if call.rpc in RPCS]
+
+    def all_calls(self) -> list[Call]:
         listed = self.control.journal.ListCalls(
             filter=CallFilter(after=self.after), limit=_MAX_CALLS
         )
-        return [Call(call) for call in listed.calls if call.rpc in RPCS]
+        return [Call(call) for call in listed.calls]
 
     def objects(self) -> list[Json]:
         """Return the objects in the namespace, and the driver's cluster-scoped objects."""
@@ -93,6 +96,11 @@ class CurrentRun:
         """Return the driver's entry in a node's CSINode, if it has one."""
         entries = (self.api.find(CSI_NODE, node) or {}).get("spec", {}).get("drivers") or []
         return next((entry for entry in entries if entry["name"] == self.driver), None)
+
+    def limit(self, node: str) -> int | None:
+        """Return the driver's volume limit in a node's CSINode, if it has one."""
+        count: int | None = (self.registration(node) or {}).get("allocatable", {}).get("count")
+        return count
 
 
 def _state(item: Json) -> Hashable:

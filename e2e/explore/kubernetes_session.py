@@ -10,15 +10,17 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import nullcontext, suppress
+from dataclasses import replace
 from pathlib import Path
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import STOP_SECONDS, UnexpectedExit
+from e2e.cluster.programs import Programs
 from e2e.cluster.waiting import WaitTimeout
 from e2e.explore.explorations import EXPLORATIONS, Faults
+from e2e.explore.explore_command import explore_command
 from e2e.explore.kubernetes_setup import (
-    explore_command,
     prepare,
     prepare_snapshots,
     restart_components,
@@ -30,6 +32,17 @@ _MAX_WORKLOADS = 10
 """How many workloads run at once. They spend most of their time waiting."""
 _MAX_STARTING = 2
 """How many workloads start their components at once, which is CPU-intensive."""
+
+
+def control_plane_programs(names: Sequence[str]) -> Programs:
+    """Return the user's programs, with the API server flags that these workloads need."""
+    program = "kube-apiserver"
+    flags = [flag for name in names for flag in EXPLORATIONS[name].program_flags.get(program, ())]
+    return replace(Programs.from_environment(), flags={program: flags})
+
+
+def workload_programs(cluster: Cluster, name: str) -> Programs:
+    return replace(cluster.programs, flags=EXPLORATIONS[name].program_flags)
 
 
 class Session:
@@ -47,7 +60,7 @@ class Session:
         self._findings = findings
         self._options = options
         self._starting = threading.Semaphore(_MAX_STARTING)
-        self._snapshot_controller = threading.Lock()
+        self._shared_controller = threading.Lock()
         self._stop = threading.Event()
 
     def explore(self, names: Sequence[str]) -> Mapping[str, int]:
@@ -76,17 +89,22 @@ class Session:
         logs = self._findings / name / "logs"
         logs.mkdir(parents=True, exist_ok=True)
         self._report(name).write_bytes(b"")
-        is_exclusive = self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
+        is_exclusive = self._faults is Faults.CONTROLLERS or (
+            self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
+        )
+        programs = workload_programs(self._cluster, name)
         try:
             with (
-                self._snapshot_controller if is_exclusive else nullcontext(),
-                self._cluster.driver_environment(name) as environment,
+                self._shared_controller if is_exclusive else nullcontext(),
+                self._cluster.driver_environment(name, programs=programs) as environment,
             ):
                 try:
                     return self._prepare_and_explore(name, environment)
                 finally:
                     for log in environment.processes.logs.glob("*.log"):
                         shutil.copy(log, logs)
+                    if self._faults is Faults.CONTROLLERS:  # The workload's proxy is about to stop.
+                        self._cluster.restart_controllers()
         except (UnexpectedExit, WaitTimeout) as error:
             with self._report(name).open("a", encoding="utf-8") as report:
                 report.write(f"Error: {error}\nThe logs are saved in {logs}\n")

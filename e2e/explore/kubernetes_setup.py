@@ -1,33 +1,27 @@
-"""Prepare a driver environment for a workload, and build the command that explores it."""
+"""Start the components that a workload needs, and restart those that exit."""
 
 from __future__ import annotations
 
-import json
-import shlex
 import sys
-from collections.abc import Sequence
 from pathlib import Path
-from types import ModuleType
 
 from e2e.cluster import snapshots
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.reserved_port import LOOPBACK
 from e2e.cluster.waiting import wait_until
 from e2e.explore import (
     actions,
     api_faults,
+    driver_relay,
     evidence,
     fork_server,
     kubernetes_workloads,
     settling,
-    startup_faults,
 )
-from e2e.explore.current_run import NODES_VARIABLE
 from e2e.explore.explorations import EXPLORATIONS, SCENARIO, Exploration, Faults
-from e2e.explore.run_record import DIRECTORY_VARIABLE
 from e2e.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
 from e2e.objects.volumes import csi_driver, storage_class
-from mockdriver.explore.kinds import DEFAULT_KINDS
 from tools import go_programs
 
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
@@ -41,10 +35,6 @@ _SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
 
 _ACTION_FLAGS = ("--timeout=2m",)
 """Keeps a sidecar from giving up on a held call while a slow action runs."""
-
-_FORK_CLIENT = str(Path(__file__).with_name("fork_client.py"))
-
-_CUSTOM_KINDS = {Faults.API: api_faults.KINDS, Faults.STARTUP: startup_faults.KINDS}
 
 
 def prepare_snapshots(cluster: Cluster, faults: Faults) -> None:
@@ -68,26 +58,29 @@ def prepare(
     """
     exploration = EXPLORATIONS[name]
     modules = [module.__name__ for module in (kubernetes_workloads, actions, settling)]
-    server = [sys.executable, "-m", fork_server.__name__, str(_fork_socket(environment)), *modules]
+    server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(environment)), *modules]
     environment.processes.start("fork-server", server)
     _create_classes(environment, exploration)
+    if faults in (Faults.API, Faults.CONTROLLERS):
+        _start_api_proxy(cluster, environment, faults)
     if exploration.real_nodes:
+        environment.real.kubelet_settings = exploration.kubelet_settings
         environment.start_real_nodes(exploration.nodes)
     scenario = environment.directory / "scenario.yaml"
     scenario.write_text(SCENARIO, encoding="utf-8")
     environment.start_driver(scenario, exploration.driver_flags, node_info=False, registered=False)
-    if faults is Faults.API:
-        _start_api_proxy(cluster, environment)
+    if faults is Faults.ACTIONS:
+        _start_relay(environment)
     _start_sidecars(cluster, environment, exploration, faults)
     if not exploration.real_nodes:
         environment.start_nodes(exploration.nodes, registered=False)
     for node in environment.nodes:
         node.wait_until_registered(environment.driver_name)
-    wait_until(_fork_socket(environment).exists, "the fork server is listening")
+    wait_until(fork_socket(environment).exists, "the fork server is listening")
     _follow_logs(cluster, environment, exploration)
 
 
-def _fork_socket(environment: DriverEnvironment) -> Path:
+def fork_socket(environment: DriverEnvironment) -> Path:
     return environment.directory / "fork.sock"
 
 
@@ -101,11 +94,27 @@ def _create_classes(environment: DriverEnvironment, exploration: Exploration) ->
         environment.namespace.create(kind.manifest(name, driver=driver, deletionPolicy="Delete"))
 
 
-def _start_api_proxy(cluster: Cluster, environment: DriverEnvironment) -> None:
+def _start_api_proxy(cluster: Cluster, environment: DriverEnvironment, faults: Faults) -> None:
     directory = environment.directory
     flags = api_faults.proxy_flags(directory, cluster.kubeconfig, cluster.key_file)
     environment.processes.start("api-proxy", [str(go_programs.program("api-proxy")), *flags])
-    environment.kubeconfigs = api_faults.proxied_kubeconfigs(directory, environment.kubeconfigs)
+    port = api_faults.proxy_port(directory)
+    server = f"https://{LOOPBACK}:{port}"
+    if faults is Faults.CONTROLLERS:
+        cluster.restart_controllers(server)
+    else:
+        environment.proxy_kubelets(port)
+        environment.kubeconfigs = api_faults.proxied(directory, environment.kubeconfigs, server)
+
+
+def _start_relay(environment: DriverEnvironment) -> None:
+    """Connect the sidecars to the driver through a socket that an action can close."""
+    environment.socket = environment.directory / driver_relay.SOCKET
+    sockets = [str(environment.socket), str(environment.driver.socket)]
+    environment.processes.start(
+        driver_relay.NAME, [sys.executable, "-m", driver_relay.__name__, *sockets]
+    )
+    wait_until(environment.socket.exists, "the relay has a socket")
 
 
 def _start_sidecars(
@@ -136,45 +145,6 @@ def _follow_logs(
     evidence.follow_logs(environment.directory, whole=sidecars, from_now=others - sidecars)
 
 
-def explore_command(
-    cluster: Cluster,
-    environment: DriverEnvironment,
-    name: str,
-    options: Sequence[str],
-    faults: Faults = Faults.ERRORS,
-) -> list[str]:
-    """Return the `mockdriver explore` command. `options` override the defaults."""
-
-    def command(module: ModuleType, *arguments: str) -> list[str]:
-        client = [sys.executable, "-I", "-S", _FORK_CLIENT, str(_fork_socket(environment))]
-        return [*client, module.__name__, *arguments, environment.name]
-
-    given = {option.partition("=")[0] for option in options}
-    variables = {
-        "KUBECONFIG": cluster.kubeconfig,
-        DIRECTORY_VARIABLE: environment.directory,
-        NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
-    }
-    defaults = [f"--rpc={rpc}" for rpc in EXPLORATIONS[name].rpcs if "--rpc" not in given]
-    kinds: Sequence[str] = _CUSTOM_KINDS.get(faults, ())
-    defaults += [f"--custom-kind={kind}" for kind in kinds]
-    if faults is Faults.ACTIONS:
-        kinds = actions.names(selects_node=EXPLORATIONS[name].waits_for_consumer)
-        defaults += [f"--while-held={kind}={shlex.join(command(actions, kind))}" for kind in kinds]
-    elif faults is Faults.ERRORS and EXPLORATIONS[name].has_snapshots:
-        kinds = [*(kind.name for kind in DEFAULT_KINDS), "unready-snapshot"]
-    defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
-    return [
-        *("env", *(f"{variable}={value}" for variable, value in variables.items())),
-        *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={environment.socket}"),
-        *(f"--workload={name}", "--strict", "--preset=kubernetes", "--timeout=15m"),
-        *(f"--settle-command={shlex.join(command(settling))}", "--settle=0s"),
-        *defaults,
-        *options,
-        *("--", *command(kubernetes_workloads, name)),
-    ]
-
-
 def restart_components(environment: DriverEnvironment) -> None:
     """Restart the sidecars and hollow nodes that have exited, and note each exit in the log.
 
@@ -184,7 +154,7 @@ def restart_components(environment: DriverEnvironment) -> None:
     if not environment.real.started:
         restartable += [node.process for node in environment.nodes]
     for process in environment.processes.unexpected_exits():
-        if process in restartable:
+        if process in restartable or process.name == driver_relay.NAME:
             process.restart()
         else:
             process.require_running()

@@ -9,17 +9,19 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Callable, Mapping
 
 from e2e.cluster.api import ApiError
 from e2e.cluster.waiting import WaitTimeout
-from e2e.explore import agreement, api_faults, startup_faults
-from e2e.explore.components import kubelet_directory
+from e2e.explore import agreement, api_faults, other_driver, startup_faults, volume_health
 from e2e.explore.current_run import CurrentRun, current_run
+from e2e.explore.node_workloads import full, refresh, register
 from e2e.explore.run_record import report_problem, run_record
 from e2e.explore.workload_objects import Cancelled, Objects
-from e2e.objects.kinds import CLAIM, CSI_NODE, NODE, POD, SNAPSHOT
+from e2e.objects.kinds import CLAIM, NODE, POD, SNAPSHOT
 
 _EXPANDED = {"storage": "2Gi"}
+_MANY_CLAIMS = 12
 
 
 def provision(objects: Objects) -> None:
@@ -118,26 +120,49 @@ def clone(objects: Objects) -> None:
     objects.bound_claim(dataSource={"kind": CLAIM.name, "name": objects.bound_claim()})
 
 
-def register(objects: Objects) -> None:
-    """Register the node plugin again, as after an upgrade, and wait for its volume limit."""
-    ((instance, node),) = objects.run.nodes.items()
-    (socket,) = kubelet_directory(instance).glob("plugins_registry/*.sock")
-    before = objects.api.get(CSI_NODE, node)["metadata"]["resourceVersion"]
-
-    def has_new_limit() -> bool:
-        is_new = objects.api.get(CSI_NODE, node)["metadata"]["resourceVersion"] != before
-        return is_new and "allocatable" in (objects.run.registration(node) or {})
-
-    socket.unlink()  # The kubelet unregisters the plugin, which then recreates its socket.
-    objects.wait_for_step(CSI_NODE, node, "has a limit", has_new_limit)
+def many(objects: Objects) -> None:
+    """Provision and attach many volumes at once."""
+    objects.wait_until_running(objects.pod([objects.claim() for _ in range(_MANY_CLAIMS)]))
 
 
-WORKLOADS = {
-    workload.__name__: workload
-    for workload in (
-        *(provision, mount, move, block, expand, snapshot, restore, clone, register),
-        *(group, modify, offline, inline, shared, topology),
-    )
+def second_driver(objects: Objects) -> None:
+    """Use a volume while the objects of another driver wait for their own sidecars."""
+    other_driver.create_objects(objects)
+    claim = objects.claim()
+    objects.running_pod(claim)
+    objects.ready_snapshot(claim)
+
+
+def republish(objects: Objects) -> None:
+    """Update a running pod, which makes the kubelet publish its volume again."""
+    pod = objects.running_pod(objects.claim())
+    mark = objects.run.calls()[-1].sequence
+    objects.api.patch(POD, pod, {"metadata": {"labels": {"updated": "true"}}}, objects.namespace)
+
+    def is_republished() -> bool:
+        later = [call for call in objects.run.calls() if call.sequence > mark]
+        return any((call.rpc, call.code) == ("NodePublishVolume", "OK") for call in later)
+
+    objects.wait_for_step(POD, pod, "is republished", is_republished)
+
+
+def health(objects: Objects) -> None:
+    volume_health.report_conditions(objects, objects.running_pod(objects.claim()))
+
+
+WORKLOADS: Mapping[str, Callable[[Objects], None]] = {
+    **{
+        workload.__name__.replace("_", "-"): workload
+        for workload in (
+            *(provision, mount, move, block, expand, snapshot, restore, clone, register),
+            *(group, modify, offline, inline, shared, topology, many, second_driver),
+            *(republish, health, refresh, full),
+        )
+    },
+    # These differ from another workload only in their setup.
+    "capacity": topology,
+    "default-timing": mount,
+    "resync": snapshot,
 }
 
 

@@ -12,7 +12,7 @@ from e2e.cluster.waiting import WaitTimeout
 from mockdriver.client import Call
 
 PATIENCE_VARIABLE = "MOCKDRIVER_E2E_PATIENCE_SECONDS"
-_PATIENCE_SECONDS = "15"
+PATIENCE_SECONDS = 15
 """How long a step may make no progress on an idle machine."""
 
 _MAX_INJECTED_ERRORS = 5
@@ -48,7 +48,7 @@ class Patience:
     ) -> None:
         self._calls = calls
         self._states = states
-        self._seconds = float(os.environ.get(PATIENCE_VARIABLE) or _PATIENCE_SECONDS)
+        self._seconds = float(os.environ.get(PATIENCE_VARIABLE) or PATIENCE_SECONDS)
 
     def wait_until(
         self,

@@ -13,6 +13,9 @@ from pathlib import Path
 DIRECTORY_VARIABLE = "MOCKDRIVER_E2E_DIRECTORY"
 """Names the directory of the workload's driver environment."""
 
+COMPONENTS_VARIABLE = "MOCKDRIVER_E2E_COMPONENTS"
+"""Lists the components that get API and startup faults, separated by commas."""
+
 
 @dataclass
 class RunRecord:
@@ -33,6 +36,8 @@ class RunRecord:
     """The name of each component that was killed on purpose."""
     disconnected: list[str] = field(default_factory=list)
     """The components whose driver was taken away on purpose. They may exit, but must recover."""
+    foreign_ids: list[str] = field(default_factory=list)
+    """IDs of another driver's volumes, snapshots and claims, which no CSI call may contain."""
 
 
 def environment_directory() -> Path:
@@ -42,6 +47,14 @@ def environment_directory() -> Path:
 def current_fault() -> str:
     """Return the run's fault as TARGET:POSITION:KIND, or "" in a run without faults."""
     return os.environ["MOCKDRIVER_RUN_FAULT"]
+
+
+def current_fault_kind() -> str:
+    return current_fault().rpartition(":")[2]
+
+
+def faulted_components() -> list[str]:
+    return os.environ[COMPONENTS_VARIABLE].split(",")
 
 
 def report_directory() -> Path:

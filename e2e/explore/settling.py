@@ -16,7 +16,7 @@ from functools import partial
 
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from e2e.cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import agreement, api_faults, components, evidence, startup_faults
+from e2e.explore import agreement, api_faults, components, evidence, other_driver, startup_faults
 from e2e.explore.current_run import CurrentRun, current_run
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import report_problem, run_record
@@ -33,6 +33,7 @@ def settle(run: CurrentRun) -> None:
     is_clean = _wait_for_cleanup(run)
     for subject, description in dict(agreement.changed_topologies(run.calls())).items():
         report_problem(f"mismatch/{subject}", description)
+    _report_foreign_call(run)
     stuck = [] if is_clean else run.objects()
     for item in stuck:
         report_problem(f"stuck/{item['kind']}", _describe(item))
@@ -43,6 +44,14 @@ def settle(run: CurrentRun) -> None:
     for instance in run.nodes:
         _restore_node(run, instance)
     _report_exits()
+
+
+def _report_foreign_call(run: CurrentRun) -> None:
+    """Report only the first call for another driver, because the number of retries varies."""
+    with run_record() as record:
+        calls = run.all_calls() if record.foreign_ids else []
+    if description := next(other_driver.foreign_calls(calls, record.foreign_ids), None):
+        report_problem("mismatch/other-driver", description)
 
 
 def _wait_for_cleanup(run: CurrentRun) -> bool:

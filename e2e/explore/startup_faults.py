@@ -8,16 +8,24 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from e2e.cluster.users import KUBELET
 from e2e.explore import components
 from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import current_fault, offer_faults, report_fault_reached, run_record
+from e2e.explore.run_record import (
+    current_fault,
+    current_fault_kind,
+    faulted_components,
+    offer_faults,
+    report_fault_reached,
+    run_record,
+)
 from mockdriver.client import ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
 
 _NAME = "e2e-startup"
 _FAULTS = {
-    # Sidecars allow one second for each call at startup.
-    "slow-driver": Fault(name=_NAME, rpc="*", delay="400ms", optional=True),
+    # Sidecars allow one second for a call or two at startup.
+    "slow-driver": Fault(name=_NAME, rpc="*", delay="350ms", optional=True),
     "unavailable-driver": Fault(name=_NAME, rpc="*", code="UNAVAILABLE", times=3, optional=True),
 }
 KINDS = tuple(_FAULTS)
@@ -25,21 +33,25 @@ KINDS = tuple(_FAULTS)
 
 def begin(run: CurrentRun) -> None:
     """Apply the current run's fault if it is one of these, and restart its component."""
+    sidecars = components.sidecars()
     if not current_fault():
-        names = sorted(components.sidecars())
+        names = sorted({KUBELET, *sidecars} & set(faulted_components()))
         offer_faults(f"{name}/start:1:{kind}" for name in names for kind in KINDS)
-    name, kind = current_fault().partition("/")[0], current_fault().rpartition(":")[2]
-    if kind not in KINDS or (process := components.sidecars().get(name)) is None:
+    name, kind = current_fault().partition("/")[0], current_fault_kind()
+    if kind not in KINDS or name not in (KUBELET, *sidecars):
         return
     run.control.faults.CreateFault(fault=_FAULTS[kind])
     with run_record() as record:
-        components.kill(name, process, record)
+        if name == KUBELET:
+            components.kill_kubelet(next(iter(run.nodes)), record)
+        else:
+            components.kill(name, sidecars[name], record)
         if kind == "unavailable-driver":
-            record.disconnected += [name, *components.sidecars()]
+            record.disconnected += sidecars
     report_fault_reached()
 
 
 def end(run: CurrentRun) -> None:
-    if current_fault().rpartition(":")[2] in KINDS:
+    if current_fault_kind() in KINDS:
         with suppress(ControlError):  # The component was not running, so there is no fault.
             run.control.faults.DeleteFault(name=_NAME)

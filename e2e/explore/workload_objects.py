@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import evidence
 from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import current_fault, report_problem, run_record
+from e2e.explore.run_record import current_fault_kind, report_problem, run_record
 from e2e.objects.kinds import (
     ATTRIBUTES_CLASS,
     CLAIM,
@@ -43,7 +43,7 @@ class Objects(ExitStack):
         self._is_deletion_stuck = False
 
     def claim(self, **spec: object) -> str:
-        manifest = claim_of_class(_fresh_name(), self.namespace)
+        manifest = claim_of_class(fresh_name(), self.namespace)
         manifest["spec"] |= spec
         return self._create(CLAIM, manifest)
 
@@ -64,6 +64,10 @@ class Objects(ExitStack):
             container["volumeDevices"] = [{"name": claim, "devicePath": "/dev/volume"}]
         return self._run(manifest)
 
+    def pod(self, claims: list[str]) -> str:
+        """Create a pod that uses the claims on the first node, without waiting."""
+        return self._create(POD, self._pod(claims, node=0))
+
     def running_pod_in(self, claim: str, labels: Mapping[str, str]) -> str:
         """Start a pod on any node with these labels, and wait until it is running."""
         manifest = self._pod([claim], node=0)
@@ -81,11 +85,13 @@ class Objects(ExitStack):
         selector = {_HOSTNAME_LABEL: list(self.run.nodes.values())[node]}
         # With a grace period of 0, the API server would not wait for the kubelet's cleanup.
         return pod(
-            _fresh_name(), claims=claims, node_selector=selector, terminationGracePeriodSeconds=1
+            fresh_name(), claims=claims, node_selector=selector, terminationGracePeriodSeconds=1
         )
 
     def _run(self, manifest: Json) -> str:
-        name = self._create(POD, manifest)
+        return self.wait_until_running(self._create(POD, manifest))
+
+    def wait_until_running(self, name: str) -> str:
         self.wait(POD, name, "is running", lambda status: status.get("phase") == "Running")
         return name
 
@@ -94,12 +100,12 @@ class Objects(ExitStack):
             "volumeSnapshotClassName": self.namespace,
             "source": {"persistentVolumeClaimName": claim},
         }
-        name = self._create(SNAPSHOT, SNAPSHOT.manifest(_fresh_name(), spec=spec))
+        name = self._create(SNAPSHOT, SNAPSHOT.manifest(fresh_name(), spec=spec))
         self.wait(SNAPSHOT, name, "is ready", lambda status: status.get("readyToUse"))
         return name
 
     def ready_group_snapshot(self, claims: list[str]) -> str:
-        name = _fresh_name()
+        name = fresh_name()
         labels = {"group": name}
         for claim in claims:
             self.api.patch(CLAIM, claim, {"metadata": {"labels": labels}}, self.namespace)
@@ -113,7 +119,7 @@ class Objects(ExitStack):
 
     def attributes_class(self, **parameters: str) -> str:
         manifest = ATTRIBUTES_CLASS.manifest(
-            _fresh_name(), driverName=self.run.driver, parameters=parameters
+            fresh_name(), driverName=self.run.driver, parameters=parameters
         )
         return self._create(ATTRIBUTES_CLASS, manifest)
 
@@ -154,7 +160,7 @@ class Objects(ExitStack):
     def _report_stall(self, problem: str, description: str) -> None:
         """Report a stall, unless the fault or a deleted source explains it."""
         evidence.save_objects("objects-at-stall", self.run.objects())
-        fault = fault_kinds.KINDS.get(current_fault().rpartition(":")[2])
+        fault = fault_kinds.KINDS.get(current_fault_kind())
         if fault is not None and (fault.may_fail or fault.persists):
             return
         with run_record() as record:
@@ -201,5 +207,5 @@ class Objects(ExitStack):
         return name
 
 
-def _fresh_name() -> str:
+def fresh_name() -> str:
     return f"w-{uuid.uuid4().hex[:8]}"

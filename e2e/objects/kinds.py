@@ -55,6 +55,7 @@ ATTRIBUTES_CLASS = Kind("VolumeAttributesClass", _STORAGE, "volumeattributesclas
 CSI_DRIVER = Kind("CSIDriver", _STORAGE, "csidrivers")
 CSI_NODE = Kind("CSINode", _STORAGE, "csinodes")
 ATTACHMENT = Kind("VolumeAttachment", _STORAGE, "volumeattachments")
+CAPACITY = Kind("CSIStorageCapacity", _STORAGE, "csistoragecapacities", namespaced=True)
 CRD = Kind("CustomResourceDefinition", "apiextensions.k8s.io/v1", "customresourcedefinitions")
 CLUSTER_ROLE = Kind("ClusterRole", _RBAC, "clusterroles")
 CLUSTER_ROLE_BINDING = Kind("ClusterRoleBinding", _RBAC, "clusterrolebindings")

@@ -1,0 +1,109 @@
+"""Build the `mockdriver explore` command for a workload whose components are running."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import sys
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from pathlib import Path
+from types import ModuleType
+
+from e2e.cluster import snapshots
+from e2e.cluster.cluster import Cluster
+from e2e.cluster.control_plane import CONTROLLER_MANAGER
+from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.explore import (
+    actions,
+    api_faults,
+    components,
+    kubernetes_workloads,
+    settling,
+    startup_faults,
+    volume_health,
+)
+from e2e.explore.current_run import NODES_VARIABLE
+from e2e.explore.explorations import EXPLORATIONS, Exploration, Faults
+from e2e.explore.kubernetes_setup import fork_socket
+from e2e.explore.patience import PATIENCE_VARIABLE
+from e2e.explore.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE
+from mockdriver.explore.kinds import DEFAULT_KINDS
+from mockdriver.explore.rpcs import RPCS
+
+_FORK_CLIENT = str(Path(__file__).with_name("fork_client.py"))
+
+_CUSTOM_KINDS = {
+    Faults.API: api_faults.KINDS,
+    Faults.CONTROLLERS: api_faults.KINDS,
+    Faults.STARTUP: startup_faults.KINDS,
+}
+
+_CONTROLLER_PATIENCE_SECONDS = 40
+"""The PersistentVolume controller repeats a failed write only at its resync, every 15 seconds."""
+
+
+def explore_command(
+    cluster: Cluster,
+    environment: DriverEnvironment,
+    name: str,
+    options: Sequence[str],
+    faults: Faults = Faults.ERRORS,
+) -> list[str]:
+    """Return the `mockdriver explore` command. `options` override the defaults."""
+
+    def command(module: ModuleType, *arguments: str) -> list[str]:
+        client = [sys.executable, "-I", "-S", _FORK_CLIENT, str(fork_socket(environment))]
+        return [*client, module.__name__, *arguments, environment.name]
+
+    exploration = EXPLORATIONS[name]
+    given = {option.partition("=")[0] for option in options}
+    rpcs = ["*"] if "--rpc" in given else exploration.rpcs
+    variables = {
+        "KUBECONFIG": cluster.kubeconfig,
+        DIRECTORY_VARIABLE: environment.directory,
+        NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
+        COMPONENTS_VARIABLE: ",".join(faulted_components(exploration, rpcs, faults)),
+        PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or _patience(exploration, faults),
+    }
+    defaults = [f"--rpc={rpc}" for rpc in rpcs if "--rpc" not in given]
+    kinds: Sequence[str] = _CUSTOM_KINDS.get(faults, ())
+    defaults += [f"--custom-kind={kind}" for kind in kinds]
+    if faults is Faults.ACTIONS:
+        kinds = [*actions.GENERAL_ACTIONS, *exploration.node_actions]
+        defaults += [f"--while-held={kind}={shlex.join(command(actions, kind))}" for kind in kinds]
+    elif faults is Faults.ERRORS and exploration.has_snapshots:
+        kinds = [*(kind.name for kind in DEFAULT_KINDS), "unready-snapshot"]
+    elif faults is Faults.ERRORS and exploration.has_health:
+        kinds = [*(kind.name for kind in DEFAULT_KINDS), volume_health.KIND]
+        defaults.append(f"--custom-kind={volume_health.KIND}")
+    defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
+    endpoint = environment.driver.socket
+    return [
+        *("env", *(f"{variable}={value}" for variable, value in variables.items())),
+        *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={endpoint}"),
+        *(f"--workload={name}", "--strict", "--preset=kubernetes", "--timeout=15m"),
+        *(f"--settle-command={shlex.join(command(settling))}", "--settle=0s"),
+        *defaults,
+        *exploration.options,
+        *options,
+        *("--", *command(kubernetes_workloads, name)),
+    ]
+
+
+def faulted_components(exploration: Exploration, rpcs: Sequence[str], faults: Faults) -> list[str]:
+    """Return the components that get API and startup faults: those that call one of `rpcs`.
+
+    Every workload provisions a volume, for example, but not all need faults in csi-provisioner.
+    """
+    if faults is Faults.CONTROLLERS:
+        return [CONTROLLER_MANAGER]
+    selected = [rpc for rpc in RPCS if any(fnmatchcase(rpc, pattern) for pattern in rpcs)]
+    names = {name for rpc in selected for name in components.callers(rpc)}
+    return sorted(names | ({snapshots.CONTROLLER} if exploration.has_snapshots else set()))
+
+
+def _patience(exploration: Exploration, faults: Faults) -> int:
+    minimum = _CONTROLLER_PATIENCE_SECONDS if faults is Faults.CONTROLLERS else 0
+    return max(exploration.patience_seconds, minimum)

@@ -1,0 +1,44 @@
+"""The workloads of KEP-6011, which change a node and wait for its CSINode to follow."""
+
+from __future__ import annotations
+
+from e2e.explore.components import unregister_plugin
+from e2e.explore.workload_objects import Objects, fresh_name
+from e2e.objects.kinds import CSI_NODE
+from mockdriver.explore.cloud_changes import filled_node
+
+
+def register(objects: Objects) -> None:
+    """Register the node plugin again, as after an upgrade, and wait for its volume limit."""
+    ((instance, node),) = objects.run.nodes.items()
+
+    def version() -> object:
+        return (objects.api.find(CSI_NODE, node) or {}).get("metadata", {}).get("resourceVersion")
+
+    def has_new_limit() -> bool:
+        return version() != before and objects.run.limit(node) is not None
+
+    before = version()
+    unregister_plugin(instance)
+    objects.wait_for_step(CSI_NODE, node, "has a limit", has_new_limit)
+
+
+def refresh(objects: Objects) -> None:
+    """Add or remove a network interface, and wait until the periodic refresh changes the limit."""
+    ((instance, node),) = objects.run.nodes.items()
+    cloud = objects.run.control.cloud
+    if cloud.GetInstance(id=instance).network_interfaces:
+        cloud.RemoveNetworkInterface(instance=instance)
+    else:
+        cloud.AddNetworkInterface(instance=instance)
+    limit = cloud.GetNodeInfo(node_id=instance).max_volumes_per_node
+    objects.wait_for_step(CSI_NODE, node, "is refreshed", lambda: objects.run.limit(node) == limit)
+
+
+def full(objects: Objects) -> None:
+    """Fill a node out of band, and wait until a pod's failed attach sets the limit to 0."""
+    ((instance, node),) = objects.run.nodes.items()
+    register(objects)  # This also replaces the limit of the previous run.
+    objects.enter_context(filled_node(objects.run.control, instance, fresh_name()))
+    objects.pod([objects.claim()])
+    objects.wait_for_step(CSI_NODE, node, "is full", lambda: objects.run.limit(node) == 0)

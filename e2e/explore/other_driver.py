@@ -1,0 +1,75 @@
+"""Create the objects of another CSI driver, which the explored driver's sidecars must ignore."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+
+from e2e.explore.run_record import run_record
+from e2e.explore.workload_objects import Objects, fresh_name
+from e2e.objects.kinds import CLAIM, KINDS, SNAPSHOT_CONTENT, Json
+from e2e.objects.volumes import claim_of_class, persistent_volume, storage_class, volume_attachment
+from mockdriver.client import Call
+
+_DRIVER = "other.example.com"
+
+
+def create_objects(objects: Objects) -> None:
+    """Leave work for each of the other driver's sidecars, which do not run."""
+    namespace, disk = objects.namespace, f"other-{fresh_name()}"
+    class_name, bound, pending, released, content = (fresh_name() for _ in range(5))
+
+    def create(manifest: Json) -> Json:
+        kind, name = KINDS[manifest["kind"]], manifest["metadata"]["name"]
+        objects.callback(objects.api.delete, kind, name, namespace, force=True)
+        return objects.api.create(manifest, namespace)
+
+    create(storage_class(class_name, driver=_DRIVER, wait=False))
+    to_provision = create(claim_of_class(pending, class_name))
+    with run_record() as record:
+        record.foreign_ids += [disk, to_provision["metadata"]["uid"]]
+    create(_released_volume(released, disk, namespace))
+    create(_snapshot_content(content, disk, namespace))
+    create(
+        persistent_volume(
+            bound, driver=_DRIVER, disk=disk, claim=(namespace, bound), storageClassName=class_name
+        )
+    )
+    node = next(iter(objects.run.nodes.values()))
+    create(volume_attachment(bound, driver=_DRIVER, disk=disk, node=node))
+    to_expand = claim_of_class(bound, class_name)
+    to_expand["spec"]["volumeName"] = bound
+    create(to_expand)
+    objects.wait(CLAIM, bound, "is bound", lambda status: status.get("phase") == "Bound")
+    objects.change_claim(bound, resources={"requests": {"storage": "2Gi"}})
+
+
+def _released_volume(name: str, disk: str, namespace: str) -> Json:
+    """Return a volume whose claim is gone, so that its provisioner should delete it."""
+    volume = persistent_volume(
+        name,
+        driver=_DRIVER,
+        disk=disk,
+        claimRef={"namespace": namespace, "name": name, "uid": name},
+        persistentVolumeReclaimPolicy="Delete",
+    )
+    volume["metadata"]["annotations"] = {"pv.kubernetes.io/provisioned-by": _DRIVER}
+    return volume
+
+
+def _snapshot_content(name: str, disk: str, namespace: str) -> Json:
+    spec = {
+        "driver": _DRIVER,
+        "deletionPolicy": "Delete",
+        "source": {"snapshotHandle": disk},
+        "volumeSnapshotRef": {"namespace": namespace, "name": name},
+    }
+    return SNAPSHOT_CONTENT.manifest(name, spec=spec)
+
+
+def foreign_calls(calls: Sequence[Call], foreign_ids: Sequence[str]) -> Iterator[str]:
+    """Describe each call whose request contains one of the other driver's IDs."""
+    for call in calls:
+        request = json.dumps(call.request)
+        if found := next((id for id in foreign_ids if id in request), None):
+            yield f"call {call.sequence}, {call.rpc}, is for {found}, which is another driver's"
