@@ -122,6 +122,11 @@ NAMES: Mapping[str, str] = {
     "driver.mounts.safe_path.closing": "mounts.file_descriptors.closing",
     "driver.mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
     "explore.runner.MAX_SAVED_CALLS": "explore.observer.MAX_SAVED_CALLS",
+    "explore.run.UsesFixtures": "explore.deprecated.UsesFixtures",
+    **{
+        f"explore.saved_runs.{name}": f"explore.deprecated.{name}"
+        for name in ("Evidence", "existing_directories", "remove", "run_directory", "save")
+    },
     "mounts.safe_path.closing": "mounts.file_descriptors.closing",
     "mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
     "scenario.fault_model.message_of": "control.messages.fault_to_message",
@@ -144,13 +149,6 @@ REMOVED: Mapping[str, str] = {
     "driver.mounts.files": "mockdriver.mounts.targets and .contents",
     "driver.mounts.ownership.release": "mockdriver.mounts.ownership.delete",
     "driver.notes": "mockdriver.checks",
-    "driver.parameters.rejection_reason": "mockdriver.driver.parameters.find_rejection",
-    "explore.run.UsesFixtures": "Run.tests",
-    **{
-        f"explore.saved_runs.{name}": "mockdriver.explore.saved_runs.SavedRuns"
-        for name in ("existing_directories", "remove", "run_directory", "save")
-    },
-    "faults.comparison.is_comparison": "is_integer and starts_with_operator",
     "scenario.sample": "mockdriver.scenario.loader",
     "server.answers": "mockdriver.server.router",
     "testing.running": "the Driver objects that start() returns",

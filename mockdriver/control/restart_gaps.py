@@ -50,8 +50,7 @@ def _count(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
 
 
 def _list(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    is_full = 0 < request.limit <= response.total
-    return _NO_GAP if is_full else _matching(request.filter, earlier)
+    return _NO_GAP if _is_full(request, response) else _matching(request.filter, earlier)
 
 
 def _expect(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
@@ -61,8 +60,12 @@ def _expect(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
 
 
 def _timeline(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    is_full = 0 < request.limit <= response.total
-    return _NO_GAP if is_full or request.after else (earlier.rpcs, _PASS_MARK)
+    return _NO_GAP if _is_full(request, response) or request.after else (earlier.rpcs, _PASS_MARK)
+
+
+def _is_full(request: Any, response: Any) -> bool:
+    """Return whether the newest calls fill the limit, so that no earlier one would be shown."""
+    return bool(0 < request.limit <= response.total)
 
 
 def _rules(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:

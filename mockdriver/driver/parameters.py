@@ -12,7 +12,7 @@ from fnmatch import fnmatchcase
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, DiskSnapshot, Region
 from mockdriver.cloud.resources import GENERIC_PROVIDER
-from mockdriver.deprecated import forward_names
+from mockdriver.deprecated import warn
 from mockdriver.driver import access
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS, lowercase_keys
 from mockdriver.driver.topology import TopologyKeys
@@ -21,8 +21,6 @@ from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
 from mockdriver.scenario.parameter_rules import KeyRules, Rejection, ValueFormat, ValueRule
 from mockdriver.scenario.provider_model import provider
-
-forward_names(globals())
 
 _VALUE_FORMATS = {
     "integer": ValueFormat.model_construct(
@@ -178,6 +176,18 @@ def find_rejection(
             if all(matches(rejection.when)) and not any(matches(rejection.unless)):
                 return rejection
     return None
+
+
+def rejection_reason(
+    rejections: Sequence[Rejection], request: csi_pb2.CreateVolumeRequest, disk_type: str | None
+) -> str | None:
+    """Return why the real driver rejects a request, or None. This function is deprecated."""
+    warn("rejection_reason", "find_rejection")
+    facts = lowercase_keys(request.parameters) | lowercase_keys(request.mutable_parameters)
+    facts["$disk_type"] = disk_type or ""
+    facts["$source"] = request.volume_content_source.WhichOneof("type") or ""
+    found = find_rejection(rejections, request.volume_capabilities, facts)
+    return found.reason if found else None
 
 
 def check_applies(region: Region, mutable_keys: Iterable[str], disk_type: str | None) -> None:

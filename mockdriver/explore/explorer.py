@@ -22,7 +22,7 @@ from mockdriver.explore.problems import Problem, explain
 from mockdriver.explore.report import Cause, Group, Outcome, Report, Result
 from mockdriver.explore.run import FIRST_RUN_TIMEOUT_SECONDS, ExploreError, Run, Timeout
 from mockdriver.explore.runner import Runner
-from mockdriver.explore.saved_runs import Evidence, SavedRuns
+from mockdriver.explore.saved_runs import RunFiles, SavedRuns
 from mockdriver.message_text import plural
 
 SHORTEST_TIMEOUT_SECONDS = 30.0
@@ -38,7 +38,7 @@ class _Judged(NamedTuple):
     """None if the run was skipped."""
     problems: Sequence[Problem] = ()
     details: Sequence[str] = ()
-    evidence: Evidence | None = None
+    evidence: RunFiles | None = None
 
 
 class Discovery(NamedTuple):

@@ -23,7 +23,7 @@ from mockdriver.explore.observer import Observer
 from mockdriver.explore.report_directory import ReportDirectory
 from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import ExploreError, Run, Settings, Timeout
-from mockdriver.explore.saved_runs import Evidence
+from mockdriver.explore.saved_runs import RunFiles
 from mockdriver.message_text import printable
 from mockdriver.mounts.private_directory import unmount_volumes
 from mockdriver.runtime import Event, WallRuntime
@@ -102,7 +102,7 @@ class Runner(ABC):
     def has_evidence_files(self) -> bool:
         return bool(self._report.evidence())
 
-    def evidence(self, run: Run, details: Sequence[str]) -> Evidence:
+    def evidence(self, run: Run, details: Sequence[str]) -> RunFiles:
         """Return the files to save for the latest run, whose problems `details` describes."""
         texts = {
             "calls.txt": "".join(f"{printable(str(call))}\n" for call in run.calls),

@@ -19,7 +19,7 @@ from mockdriver.explore.kinds import Injection, run_name
 
 forward_names(globals())
 
-Evidence = Mapping[str, bytes]
+RunFiles = Mapping[str, bytes]
 """The content of each file to save for a run, by its relative path."""
 
 _MANIFEST = ".sha256sums"
@@ -38,7 +38,7 @@ class SavedRuns:
         """Return the directories of earlier explorations that still exist."""
         return sorted(self._earlier)
 
-    def save(self, injection: Injection | None, evidence: Evidence) -> Path:
+    def save(self, injection: Injection | None, evidence: RunFiles) -> Path:
         """Save a run in a new directory, and return that."""
         self.remove_earlier(injection)
         directory = self._create(_directory_name(injection))

@@ -7,12 +7,10 @@ from typing import NamedTuple
 
 from google.protobuf.descriptor import FieldDescriptor
 
-from mockdriver.deprecated import forward_names
+from mockdriver.deprecated import warn
 from mockdriver.validation import proto_json
 from mockdriver.validation.errors import InvalidInput, not_allowed
 from mockdriver.validation.field_types import INT64_MAX
-
-forward_names(globals())
 
 _OPERATORS = "<, <=, > and >="
 COMPARISON = f'a comparison such as ">10" or ">=2,<5"; the operators are {_OPERATORS}'
@@ -41,6 +39,12 @@ def is_integer(field: FieldDescriptor) -> bool:
 def starts_with_operator(text: str) -> bool:
     """Return whether `text` starts with an operator, which need not be one that exists."""
     return text.lstrip().startswith(("<", ">", "=", "!", "~"))
+
+
+def is_comparison(field: FieldDescriptor, text: str) -> bool:
+    """Return whether `text` is meant as a comparison. This function is deprecated."""
+    warn("is_comparison", "is_integer and starts_with_operator")
+    return text.startswith(("<", ">")) and is_integer(field)
 
 
 def parse_comparison(field: FieldDescriptor, text: str) -> Comparison:

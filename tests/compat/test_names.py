@@ -13,7 +13,12 @@ from pkgutil import resolve_name
 
 import pytest
 
+from csi_spec import csi_pb2
 from mockdriver.deprecated import MODULES, NAMES, REMOVED
+from mockdriver.driver.parameters import rejection_reason
+from mockdriver.explore import saved_runs
+from mockdriver.faults.comparison import is_comparison
+from mockdriver.scenario.parameter_rules import Rejection
 
 HERE = Path(__file__).parent
 MOVED_NAMES = json.loads((HERE / "moved_names.json").read_text())
@@ -57,6 +62,33 @@ def test_error_for_a_removed_import_names_its_replacement(old, replacement):
     with pytest.raises(ImportError, match=re.escape(f"was removed; use {replacement}")):
         exec(f"from mockdriver.{module} import {name}")
     assert f"`mockdriver.{old}`" in (HERE.parents[1] / "CHANGELOG.md").read_text()
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_saved_run_functions_of_0_3_0_keep_the_files_that_a_user_edited(tmp_path):
+    directory = saved_runs.run_directory(tmp_path, None)
+    saved_runs.save(directory, saved_runs.Evidence("calls", "timeline", "output", None, None, None))
+    (directory / "calls.txt").write_text("edited")
+
+    saved_runs.remove(saved_runs.existing_directories(tmp_path))
+
+    assert [path.name for path in (tmp_path / "without-faults").iterdir()] == ["calls.txt"]
+
+
+def test_rejection_reason_and_is_comparison_of_0_3_0_still_work():
+    request = csi_pb2.CreateVolumeRequest(parameters={"IOPS": "1"}, volume_capabilities=[{}])
+    rejections = [Rejection(when={"iops": "1", "$disk_type": "st1"}, reason="too slow")]
+    fields = csi_pb2.ListVolumesRequest.DESCRIPTOR.fields_by_name
+
+    with pytest.warns(DeprecationWarning, match="is deprecated"):
+        results = [
+            rejection_reason(rejections, request, "st1"),
+            rejection_reason(rejections, request, "gp3"),
+            is_comparison(fields["max_entries"], ">3"),
+            is_comparison(fields["starting_token"], ">3"),
+        ]
+
+    assert results == ["too slow", None, True, False]
 
 
 def test_deprecated_method_warning_points_at_the_caller(mockdriver):

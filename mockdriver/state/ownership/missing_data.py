@@ -64,7 +64,7 @@ def describe_missing_data(
 
 
 def _is_missing(volume: Path) -> bool:
-    """Return whether a volume would be created anew. Foreign data causes an error of its own."""
+    """Return whether a volume would be recreated. Foreign data causes an error of its own."""
     with suppress(OSError):  # So does an unreadable directory.
         return stored_token(volume) is None and not is_foreign(volume, None)
     return False
