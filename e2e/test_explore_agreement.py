@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from e2e.explore import agreement
+from e2e.explore import agreement, other_driver
 from e2e.objects.volumes import claim_of_class, node_affinity, persistent_volume, volume_attachment
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.driver.new_volumes import mutable_tags
@@ -86,3 +86,35 @@ def create(code, *zones):
 )
 def test_retry_must_keep_its_topology_while_the_volume_may_exist(calls, count):
     assert len(list(agreement.changed_topologies(calls))) == count
+
+
+@pytest.mark.parametrize(
+    ("published", "agrees"),
+    [
+        ([("b", "1Pi"), ("a", "1023Gi")], True),
+        ([("a", "1Ti"), ("b", "1Pi")], False),
+        ([("a", "1023Gi")], False),
+        ([("a", "1023Gi"), ("a", "1023Gi"), ("b", "1Pi")], False),
+    ],
+)
+def test_each_zone_has_one_object_with_its_free_capacity(published, agrees):
+    capacities = [
+        {"nodeTopology": {"matchLabels": {"zone": zone}}, "capacity": quantity}
+        for zone, quantity in published
+    ]
+
+    found = agreement.compare_capacities(capacities, {"a": 1023, "b": 1024**2})
+
+    assert (list(found) == []) is agrees
+
+
+def test_calls_for_another_driver_are_found_by_volume_id_or_claim_uid():
+    requests = [{"volume_id": "vol-1"}, {"volume_id": "other-1"}, {"name": "pvc-1234"}]
+    calls = [
+        SimpleNamespace(rpc="Any", sequence=number, request=request)
+        for number, request in enumerate(requests, 1)
+    ]
+
+    found = list(other_driver.foreign_calls(calls, ["other-1", "1234"]))
+
+    assert [text.partition(",")[0] for text in found] == ["call 2", "call 3"]

@@ -15,6 +15,10 @@ from e2e.cluster.processes import Processes
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import components, patience
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
+from e2e.explore.actions import ACTIONS
+from e2e.explore.explorations import EXPLORATIONS, Faults, default_names
+from e2e.explore.explore_command import faulted_components
+from e2e.explore.kubernetes_workloads import WORKLOADS
 from e2e.explore.patience import Patience
 from e2e.explore.run_record import RunRecord
 from mockdriver.explore import known_file
@@ -163,6 +167,30 @@ def test_only_the_exits_that_a_fault_asked_for_are_excused(record, codes, unexpe
 def test_workload_that_was_not_explored_fails_the_command(capsys, codes, code, text):
     assert summarize(codes) == code
     assert text in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("name", "faults", "expected"),
+    [
+        ("modify", Faults.API, ["csi-resizer"]),
+        ("restore", Faults.API, ["csi-provisioner", "snapshot-controller"]),
+        ("refresh", Faults.STARTUP, ["csi-attacher", "kubelet", "node-info-sidecar"]),
+        ("mount", Faults.CONTROLLERS, ["kube-controller-manager"]),
+    ],
+)
+def test_components_that_call_the_explored_rpcs_get_faults(name, faults, expected):
+    exploration = EXPLORATIONS[name]
+
+    assert faulted_components(exploration, exploration.rpcs, faults) == expected
+
+
+def test_everything_explores_each_workload_and_the_page_describes_each():
+    page = (ROOT / "docs/upstream-bugs.md").read_text(encoding="utf-8")
+
+    explored = {name for faults in Faults for name in default_names(faults, everything=True)}
+
+    assert explored == set(WORKLOADS)
+    assert [name for name in (*WORKLOADS, *ACTIONS) if f"`{name}`" not in page] == []
 
 
 def test_each_known_finding_links_to_a_section_of_the_upstream_bugs_page():
