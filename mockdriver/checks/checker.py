@@ -104,7 +104,8 @@ class RuleChecker:
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
                 for check in checks:
-                    self._record(entry, check(call, self._history, self._driver))
+                    for finding in check(call, self._history, self._driver):
+                        self._journal.note(entry, finding)
                 self._history.begin(call)
         return call
 

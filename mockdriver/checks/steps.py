@@ -308,6 +308,8 @@ class Steps:
     def _in_use(self, volume_id: str, node_id: str, *, attachments: bool) -> list[Belief]:
         actual = self._actual(volume_id, node_id, attachments=attachments)
         recorded = self._recorded(volume_id, node_id, attachments=attachments)
+        if not actual and not recorded:
+            return []
         beliefs = [self._belief(step, item, actual.get(step)) for step, item in recorded.items()]
         beliefs += [
             Belief(step, done=True, doubt=None, exists=True, tags=tags)
@@ -327,7 +329,9 @@ class Steps:
         return self._volumes.get(volume_id, {}).get(node_id, {})
 
     def _recorded(self, volume_id: str, node_id: str, *, attachments: bool) -> dict[Step, _Record]:
-        nodes = [node_id] if node_id else self._volumes.get(volume_id, ())
+        if volume_id not in self._volumes:
+            return {}
+        nodes = [node_id] if node_id else self._volumes[volume_id]
         return {
             step: record
             for node in nodes

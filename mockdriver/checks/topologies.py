@@ -76,6 +76,8 @@ def syntax(call: Call, history: History, driver: DriverContext) -> Findings:
     """Check the keys and values of a request's topologies, except those of the plugin itself."""
     if call.rpc == "GetCapacity":
         field, requested = "accessible_topology", [call.request.accessible_topology]
+    elif not call.request.HasField("accessibility_requirements"):
+        return
     else:
         field, requirement = "accessibility_requirements", call.request.accessibility_requirements
         requested = [*requirement.requisite, *requirement.preferred]

@@ -173,6 +173,8 @@ class Disk:
 
     @property
     def zones(self) -> tuple[str, ...]:
+        if not self.replica_zones:
+            return (self.zone,)
         return tuple(dict.fromkeys((self.zone, *self.replica_zones)))
 
     @property

@@ -60,16 +60,17 @@ class Groups(Generic[_Record]):
         return len(self._groups.get(key, ()))
 
     def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
-        keys = () if record is None else dict.fromkeys(self._keys_of(record))
-        for key in () if previous is None else self._keys_of(previous):
-            if key not in keys:
-                group = self._writable_group(key)
-                del group[position]
-                if not group:
-                    del self._groups[key]
-                    self._unshared.discard(key)
+        if previous is not None:
+            kept = () if record is None else set(self._keys_of(record))
+            for key in self._keys_of(previous):
+                if key not in kept:
+                    group = self._writable_group(key)
+                    del group[position]
+                    if not group:
+                        del self._groups[key]
+                        self._unshared.discard(key)
         if record is not None:
-            for key in keys:
+            for key in self._keys_of(record):
                 self._writable_group(key)[position] = record
 
     def _writable_group(self, key: Hashable) -> dict[int, _Record]:

@@ -43,6 +43,8 @@ MUTABLE_TAG = "csi-mutable-parameter/"
 SOURCE_VOLUME_TAG = "csi-source-volume"
 """The disk tag that holds the ID of a clone's source."""
 
+_ENCODER = json.JSONEncoder(sort_keys=True, ensure_ascii=False)
+
 
 def tags_of(request: csi_pb2.CreateVolumeRequest) -> dict[str, str]:
     """Return the tags that record a request on the disk that it creates."""
@@ -61,7 +63,7 @@ def lowercase_keys(parameters: Mapping[str, str]) -> dict[str, str]:
 
 
 def parameters_json(parameters: Mapping[str, str]) -> str:
-    return json.dumps(dict(parameters), sort_keys=True, ensure_ascii=False)
+    return _ENCODER.encode(dict(parameters))
 
 
 def parameters_of(disk: Disk) -> object:

@@ -134,11 +134,11 @@ class Journal:
             if rpc not in self._summary.rpcs:
                 self._summary.add_rpc(rpc)
             self._bytes += len(entry.request_bytes)
-            if len(self._ring) > self.capacity or self._bytes > self._max_bytes:
-                self._evict_oldest()
             if rpc not in POLLING_RPCS:
                 self._operations += 1
                 self._older.make_room(self._operations)
+            if len(self._ring) > self.capacity or self._bytes > self._max_bytes:
+                self._evict_oldest()
             if not self._subscribers:
                 return entry
             subscribers = self._publish(entry.snapshot(ended=False))
@@ -364,7 +364,7 @@ class Journal:
             self._bytes -= oldest.size_bytes
             if oldest.rpc not in POLLING_RPCS:
                 self._operations -= 1
-            self._older.add(oldest)
+            self._older.add(oldest, self._operations)
         # Also drop their events, so that a stalled subscriber cannot retain large messages.
         while over_byte_limit and self._events and self._events[0].sequence < ring[0].sequence:
             self._events.popleft()

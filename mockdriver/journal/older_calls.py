@@ -76,11 +76,12 @@ class OlderCalls:
     def __len__(self) -> int:
         return len(self._operations.calls) + self._polling_count
 
-    def add(self, call: Entry) -> None:
-        """Keep or drop a call that has left the ring."""
+    def add(self, call: Entry, operations_in_ring: int = 0) -> None:
+        """Keep or drop a call that has left the ring, given the ring's calls that are not polls."""
         is_polling = call.rpc in POLLING_RPCS
         uneventful = is_polling and is_uneventful(call)
-        if uneventful or not self._is_enabled:
+        has_room = is_polling or operations_in_ring < self._capacity
+        if uneventful or not has_room or not self._is_enabled:
             self._record_drop(call, uneventful)
             return
         queue = self._polling[call.rpc, call.code] if is_polling else self._operations
