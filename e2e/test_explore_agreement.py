@@ -99,7 +99,7 @@ def test_retry_must_keep_its_topology_while_the_volume_may_exist(calls, count):
 )
 def test_each_zone_has_one_object_with_its_free_capacity(published, agrees):
     capacities = [
-        {"nodeTopology": {"matchLabels": {"zone": zone}}, "capacity": quantity}
+        {"nodeTopology": {"matchLabels": {"d/region": "r", "d/zone": zone}}, "capacity": quantity}
         for zone, quantity in published
     ]
 

@@ -154,8 +154,10 @@ def compare_capacities(
 ) -> Iterator[Difference]:
     """Check that each zone has one CSIStorageCapacity, with the zone's free capacity."""
     in_api = sorted(
-        (*item["nodeTopology"]["matchLabels"].values(), _gib(item["capacity"]))
+        (zone, _gib(item["capacity"]))
         for item in capacities
+        for key, zone in item["nodeTopology"]["matchLabels"].items()
+        if key.endswith("/zone")
     )
     if in_api != (in_cloud := sorted(free_gib.items())):
         yield Difference("capacity", f"the free GiB by zone are {in_api}, not {in_cloud}")

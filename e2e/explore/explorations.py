@@ -65,7 +65,9 @@ SCENARIO = """
 scenario: explore
 cloud:
   zones: [a, b]
-  instance_types: {t: {slots: 64}, small: {slots: 3}}
+  instance_types:
+    t: {slots: 64}
+    small: {slots: 4, network_interfaces_share_slots: true}
   instances:
     - {id: i-1, type: t, zone: a}
     - {id: i-2, type: t, zone: a}
@@ -179,7 +181,8 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         families=[Faults.ERRORS, Faults.ACTIONS],
     ),
     "refresh": Exploration(
-        _LOOKUPS,
+        ["*Get*Info"],
+        nodes=["i-small"],
         real_nodes=True,
         driver_spec={"nodeAllocatableUpdatePeriodSeconds": 10},  # The API's minimum.
         node_actions=_RECREATE,

@@ -27,7 +27,7 @@ def refresh(objects: Objects) -> None:
     """Add or remove a network interface, and wait until the periodic refresh changes the limit."""
     ((instance, node),) = objects.run.nodes.items()
     cloud = objects.run.control.cloud
-    if cloud.GetInstance(id=instance).network_interfaces:
+    if len(cloud.GetInstance(id=instance).network_interfaces) > 1:
         cloud.RemoveNetworkInterface(instance=instance)
     else:
         cloud.AddNetworkInterface(instance=instance)
