@@ -17,7 +17,7 @@ from e2e.explore import components
 from e2e.explore.current_run import connect, node_names
 from e2e.explore.driver_relay import OUTAGE_SECONDS
 from e2e.explore.patience import slowdown
-from e2e.explore.run_record import RunRecord, run_record
+from e2e.explore.run_record import RunRecord, run_record, sidecar_names
 from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
@@ -65,7 +65,7 @@ def stop_driver(api: Api, namespace: str, record: RunRecord) -> None:
     outage = Fault(rpc="Node*", code="UNAVAILABLE", lifetime=f"{OUTAGE_SECONDS}s", optional=True)
     with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
         control.faults.CreateFault(fault=outage)
-    record.disconnected += components.sidecars()
+    record.disconnected += sidecar_names()
     components.kill_relay(record)
     for instance in node_names():
         components.unregister_plugin(instance)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
 
@@ -13,12 +14,14 @@ import psutil
 from e2e.cluster.exits import Exit, exits_in
 from e2e.cluster.processes import command_lines
 from e2e.cluster.users import KUBELET, NODE_INFO_SIDECAR
-from e2e.cluster.waiting import wait_until
+from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import driver_relay
-from e2e.explore.run_record import RunRecord, environment_directory
+from e2e.explore.run_record import RunRecord, environment_directory, sidecar_names
 
 _NODE_MARK = "-on-"
 """Part of every node's name, which is also the name of a hollow node's process."""
+
+_RESTART_SECONDS = 20
 
 _CALLERS = {
     "CreateVolume": ["csi-provisioner"],
@@ -46,6 +49,13 @@ def sidecars() -> dict[str, psutil.Process]:
         if flags.get("--csi-address", "").startswith(f"{environment_directory()}/"):
             found[Path(flags["--kubeconfig"]).stem] = process
     return found
+
+
+def restarted_sidecars() -> dict[str, psutil.Process]:
+    """Return the sidecars, after waiting for those that are about to restart."""
+    with suppress(WaitTimeout):
+        wait_until(lambda: set(sidecar_names()) <= set(sidecars()), "sidecars", _RESTART_SECONDS)
+    return sidecars()
 
 
 def kubelet_directory(instance: str) -> Path:
@@ -85,7 +95,8 @@ def kill(name: str, process: psutil.Process, record: RunRecord) -> None:
     record.killed.append(name)
     if name == NODE_INFO_SIDECAR:
         record.disconnected.append("csi-attacher")  # It reaches the driver through that sidecar.
-    process.kill()
+    with suppress(psutil.NoSuchProcess):  # It has just exited, and restarts all the same.
+        process.kill()
 
 
 def exits(logs: Mapping[Path, bytes]) -> list[Exit]:

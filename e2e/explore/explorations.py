@@ -82,6 +82,12 @@ _LOOKUPS = ["ControllerGetNodeInfo", "NodeGetInfo"]
 _RECREATE = ["recreate-node"]
 _DELETE_OR_RECREATE = ["delete-node", "delete-node-and-kill", *_RECREATE]
 _HEALTH_GATE = ["--feature-gates=CSIVolumeHealth=true"]
+_DEFAULT_TIMING = {
+    "nodeStatusUpdateFrequency": "10s",
+    "nodeStatusReportFrequency": "5m",
+    "volumeStatsAggPeriod": "1m",
+}
+"""The kubelet's defaults. Other nodes report each second, which hides a wait for a report."""
 
 DEFAULT_EXPLORATIONS: Mapping[str, Exploration] = {
     "provision": Exploration(["*"]),
@@ -166,11 +172,7 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         ["ControllerPublishVolume"],
         _ATTACHER,
         real_nodes=True,
-        kubelet_settings={
-            "nodeStatusUpdateFrequency": "10s",
-            "nodeStatusReportFrequency": "5m",
-            "volumeStatsAggPeriod": "1m",
-        },
+        kubelet_settings=_DEFAULT_TIMING,
         patience_seconds=30,
         families=[Faults.ERRORS, Faults.ACTIONS],
     ),
@@ -189,12 +191,15 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         patience_seconds=40,
     ),
     "full": Exploration(
-        [*_LOOKUPS, "ControllerPublishVolume"],
+        _LOOKUPS,
         _ATTACHER,
         ["i-small"],
         real_nodes=True,
         # With such a long period, only RESOURCE_EXHAUSTED causes a refresh.
         driver_spec={"nodeAllocatableUpdatePeriodSeconds": 10_000_000},
+        kubelet_settings=_DEFAULT_TIMING,
+        patience_seconds=30,
+        options=["--max-runs=63"],  # Each retry of the attach causes another lookup.
         node_actions=_RECREATE,
     ),
 }

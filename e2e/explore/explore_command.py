@@ -28,7 +28,7 @@ from e2e.explore.current_run import NODES_VARIABLE
 from e2e.explore.explorations import EXPLORATIONS, Exploration, Faults
 from e2e.explore.kubernetes_setup import fork_socket
 from e2e.explore.patience import PATIENCE_VARIABLE
-from e2e.explore.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE
+from e2e.explore.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE, SIDECARS_VARIABLE
 from mockdriver.explore.kinds import DEFAULT_KINDS
 from mockdriver.explore.rpcs import RPCS
 
@@ -60,10 +60,12 @@ def explore_command(
     exploration = EXPLORATIONS[name]
     given = {option.partition("=")[0] for option in options}
     rpcs = ["*"] if "--rpc" in given else exploration.rpcs
+    sidecars = {sidecar.name for sidecar in environment.sidecars}
     variables = {
         "KUBECONFIG": cluster.kubeconfig,
         DIRECTORY_VARIABLE: environment.directory,
         NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
+        SIDECARS_VARIABLE: ",".join(sidecars - {snapshots.CONTROLLER}),
         COMPONENTS_VARIABLE: ",".join(faulted_components(exploration, rpcs, faults)),
         PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or _patience(exploration, faults),
     }

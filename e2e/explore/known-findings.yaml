@@ -9,6 +9,22 @@
   problems: [leak CreateVolume]
   reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
+# The pod is the newest object, so its claim is a source.
+- workload: topology
+  faults:
+    - CreateVolume:1:delete-sources-and-kill-after
+    - CreateVolume:1:delete-sources-and-kill-timeout
+  problems: [unreturned-id CreateVolume]
+  reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+
+- workload: many
+  faults:
+    - CreateVolume:*:delete-sources-and-kill-after
+    - CreateVolume:*:delete-sources-and-kill-timeout
+  problems: [leak CreateVolume]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+
 - workload: restore
   faults: [CreateVolume:2:delete-workload-timeout]
   problems: [leak CreateVolume]
@@ -51,15 +67,22 @@
   intermittent: true
   reason: docs/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
 
-# The members and the leaks are those of the next entry.
 - workload: group
   faults: ["CreateVolumeGroupSnapshot:*:delete-workload-*", "CreateVolumeGroupSnapshot:*:outage"]
-  problems: [reported stuck/VolumeGroupSnapshot]
+  problems:
+    - leak CreateVolumeGroupSnapshot
+    - leak CreateVolumeGroupSnapshot
+    - reported stuck/VolumeGroupSnapshot
+    - reported stuck/VolumeGroupSnapshotContent
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshotContent
+    - reported stuck/VolumeSnapshotContent
   intermittent: true
   reason: docs/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
 
 - workload: group
-  faults: ["*"]
+  faults: [snapshot-controller/watch/volumegroupsnapshots:1:delayed-watch]
   problems:
     - leak CreateVolumeGroupSnapshot
     - leak CreateVolumeGroupSnapshot
@@ -89,7 +112,7 @@
   problems: [unreturned-id CreateVolume]
   reason: docs/upstream-bugs.md#a-canceled-restore-leaks-the-disk
 
-- workload: snapshot
+- workload: "*"
   faults: ["CreateSnapshot:*:timeout-then-refused"]
   problems: [unreturned-id CreateSnapshot]
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout
@@ -99,7 +122,8 @@
   problems: [unreturned-id CreateVolumeGroupSnapshot, unreturned-id CreateVolumeGroupSnapshot]
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout
 
-- workload: mount
+# The kubelet either unstages and detaches the published volume, or never finishes the pod.
+- workload: "*"
   faults: ["NodePublishVolume:*:timeout-then-refused"]
   problems:
     - leak CreateVolume
@@ -109,6 +133,7 @@
     - reported stuck/PersistentVolumeClaim
     - reported stuck/PersistentVolume
     - reported stuck/VolumeAttachment
+    - violation teardown-order
     - violation teardown-order
   intermittent: true
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout

@@ -13,6 +13,9 @@ from pathlib import Path
 DIRECTORY_VARIABLE = "MOCKDRIVER_E2E_DIRECTORY"
 """Names the directory of the workload's driver environment."""
 
+SIDECARS_VARIABLE = "MOCKDRIVER_E2E_SIDECARS"
+"""Lists the sidecars that connect to the driver, separated by commas."""
+
 COMPONENTS_VARIABLE = "MOCKDRIVER_E2E_COMPONENTS"
 """Lists the components that get API and startup faults, separated by commas."""
 
@@ -51,6 +54,10 @@ def current_fault() -> str:
 
 def current_fault_kind() -> str:
     return current_fault().rpartition(":")[2]
+
+
+def sidecar_names() -> list[str]:
+    return os.environ[SIDECARS_VARIABLE].split(",")
 
 
 def faulted_components() -> list[str]:

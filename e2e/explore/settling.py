@@ -14,6 +14,8 @@ from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from functools import partial
 
+import psutil
+
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import agreement, api_faults, components, evidence, other_driver, startup_faults
@@ -39,7 +41,10 @@ def settle(run: CurrentRun) -> None:
         report_problem(f"stuck/{item['kind']}", _describe(item))
     evidence.save_objects("stuck-objects", stuck)
     evidence.save_events(run, stuck)
-    if not is_clean:
+    with run_record() as record:
+        # A sidecar notices a lost connection only at its next call, which may be in the next run.
+        may_exit = bool(record.disconnected)
+    if may_exit or not is_clean:
         _discard_pending_work(run)
     for instance in run.nodes:
         _restore_node(run, instance)
@@ -90,12 +95,13 @@ def _discard_pending_work(run: CurrentRun) -> None:
 
     The sidecars are suspended meanwhile, so that they do not clean up the leaks after all.
     """
-    sidecars = components.sidecars()
+    sidecars = components.restarted_sidecars()
     sidecars.pop(NODE_INFO_SIDECAR, None)
     # If an earlier crash passed for one of these kills, the next run would get the kill's exit.
     expected = _logged_exits() + Counter(sidecars.keys())
     for process in sidecars.values():
-        process.suspend()
+        with suppress(psutil.NoSuchProcess):
+            process.suspend()
     try:
         wait_until(lambda: not _force_delete(run, run.objects()), "the stuck objects are gone")
     finally:

@@ -33,7 +33,7 @@ KINDS = tuple(_FAULTS)
 
 def begin(run: CurrentRun) -> None:
     """Apply the current run's fault if it is one of these, and restart its component."""
-    sidecars = components.sidecars()
+    sidecars = components.restarted_sidecars()
     if not current_fault():
         names = sorted({KUBELET, *sidecars} & set(faulted_components()))
         offer_faults(f"{name}/start:1:{kind}" for name in names for kind in KINDS)
