@@ -192,6 +192,31 @@ def test_pod_moves_on_when_its_selected_node_is_deleted(explore: Explore) -> Non
     assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
 
 
+def test_sidecars_that_lose_the_driver_do_not_disturb_the_next_run(
+    explore: Explore, environment: DriverEnvironment
+) -> None:
+    faults = ["DeleteVolume:1:stop-driver-after", "CreateVolume:1:kill-caller-before"]
+
+    code, report = explore(
+        "provision", *(f"--only={fault}" for fault in faults), "-ojson", faults=Faults.ACTIONS
+    )
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
+    assert "node-info-sidecar exited" in environment.sidecars[0].process.log.read_text()
+
+
+def test_registration_survives_a_failed_write_of_the_kubelet(
+    explore: Explore,
+) -> None:
+    fault = "kubelet/update/csinodes:1:failed-write"
+
+    code, report = explore("register", f"--only={fault}", "-ojson", faults=Faults.API)
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
+
+
 def test_reproduce_command_passes_its_options_through_make_unchanged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
