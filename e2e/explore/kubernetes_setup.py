@@ -28,7 +28,7 @@ _RETRY_FLAGS = ("--retry-interval-max=2s",)
 """Limits the sidecars' backoff, so that a pending retry is not mistaken for a leak."""
 
 _RATE_LIMIT_FLAGS = ("--kube-api-qps=100", "--kube-api-burst=200")
-"""By default, a sidecar sends 5 requests per second, and a group snapshot alone takes 50."""
+"""By default, a sidecar sends 5 requests per second, and a group snapshot alone takes about 50."""
 
 _SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
 """Lets csi-provisioner remove its leftover finalizers within a run, instead of after 5 minutes."""

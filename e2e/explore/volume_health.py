@@ -12,10 +12,12 @@ from collections.abc import Mapping, Sequence
 from e2e.explore.run_record import current_fault, offer_faults, report_fault_reached
 from e2e.explore.workload_objects import Objects
 from e2e.objects.kinds import CSI_NODE, POD, Json, Kind
+from mockdriver.client.names_of_rpcs import RpcName
 
 KIND = "unusual-response"
 
-_VOLUME_RPC, _STORAGE_RPC = "NodeGetVolumeHealth", "NodeGetStorageHealth"
+_VOLUME_RPC: RpcName = "NodeGetVolumeHealth"
+_STORAGE_RPC: RpcName = "NodeGetStorageHealth"
 _FIELDS = {_VOLUME_RPC: "volume_health.health_statuses", _STORAGE_RPC: "backend_health"}
 _STATUSES = {_VOLUME_RPC: "DEGRADED", _STORAGE_RPC: "STORAGE_DEGRADED"}
 
@@ -52,7 +54,7 @@ def report_conditions(objects: Objects, pod: str) -> None:
     _report(objects, _STORAGE_RPC, CSI_NODE, node)
 
 
-def _report(objects: Objects, rpc: str, kind: Kind, name: str) -> None:
+def _report(objects: Objects, rpc: RpcName, kind: Kind, name: str) -> None:
     """Add an ordinary condition to the RPC's responses, and wait for it in an object's status."""
     reason, target = f"Check{uuid.uuid4().hex}", current_fault().partition(":")[0]
     conditions: list[Json] = [{"reason": reason}]
