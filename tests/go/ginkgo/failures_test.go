@@ -51,6 +51,10 @@ var _ = Describe("checked", Ordered, ContinueOnFailure, func() {
 		DeferCleanup(func() { driver.ExpectCalls(GinkgoTB(), "Probe", nil, mockdriver.Exactly(1)) })
 	})
 
+	It("deferred", func(ctx SpecContext) {
+		DeferCleanup(deleteSnapshot, takeSnapshot(ctx, "no-leak"))
+	})
+
 	It("own", func() {
 		probe()
 		own := mockdriver.ReuseStrict(GinkgoTB())
