@@ -203,7 +203,7 @@ def test_sidecars_that_lose_the_driver_do_not_disturb_the_next_run(
 
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
-    assert "node-info-sidecar exited" in environment.sidecars[0].process.log.read_text()
+    assert "Lost the CSI driver" in environment.sidecars[0].process.log.read_text()
 
 
 def test_registration_survives_a_failed_write_of_the_kubelet(
