@@ -143,19 +143,18 @@ class Observer:
         """Return the calls that other faults failed or held.
 
         A scenario may add latency to every call, which must not keep them from being explored.
-        Neither does a hold of a cloud API, which acts in addition to a fault of the RPC. A fault
-        that the test has removed may have been a hold, so it takes its calls.
+        Neither does a hold of a cloud API, which acts in addition to a fault of the RPC.
         """
         others = [call for call in calls if not all(map(self._is_injected, call.faults))]
         if not others:
             return []
         faults = self._control.faults.ListFaults().faults
-        harmless = {fault.name for fault in faults if not (fault.hold and fault.rpc)}
+        holds = {fault.name for fault in faults if fault.hold and fault.rpc}
         return [
             call
             for call in others
             if not any(map(self._is_injected, call.faults))
-            and (call.code != "OK" or not harmless.issuperset(call.faults))
+            and (call.code != "OK" or not holds.isdisjoint(call.faults))
         ]
 
     def _without_own_events(self, timeline: Timeline) -> Timeline:

@@ -84,21 +84,6 @@ def test_delay_does_not_move_the_tests_own_fault_to_another_call(
     assert outcomes(report) == ["passed", "skipped", "passed"]
 
 
-def test_call_of_a_fault_that_the_test_has_removed_gets_no_other(
-    explore_json, mockdriver, workload
-):
-    def expect_another_size(co):
-        with mockdriver.fail("CreateVolume", reply={"volume.capacity_bytes": 7}, times=1):
-            volume = co.create()
-        assert volume.capacity_bytes == 7
-
-    workload(expect_another_size)
-
-    report = explore_json(f"{REVIEW} --only CreateVolume:1:slow --only DeleteVolume:1:lost")
-
-    assert outcomes(report) == ["passed", "skipped", "passed"]
-
-
 def test_scenario_latency_does_not_keep_a_call_from_being_explored(explore_json, mockdriver):
     mockdriver.fail("*", delay="1ms")
 
