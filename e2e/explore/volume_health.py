@@ -33,7 +33,7 @@ _FOR_BOTH: Mapping[str, Sequence[Json]] = {
     "long-message": [{"reason": "Slow", "message": "\N{SNOWMAN}" * 1000}],
     "long-reasons": [{"reason": "Long" * 100 + suffix} for suffix in ("A", "B")],
     "future-statuses": [{"reason": "Future", "status": status} for status in _FUTURE_STATUSES],
-    # CSI forbids this one, but a CO should not let one driver's mistake block a pod or a node.
+    # CSI forbids duplicate conditions. The kubelet should still update the pod and the CSINode.
     "repeated-condition": [{"reason": "Repeated"}] * 2,
 }
 _UNUSUAL: Mapping[str, Sequence[Json]] = {
