@@ -60,9 +60,10 @@ soak: environment-dev
 e2e: kubernetes
 	@exec $(programs) $(venv)/pytest $(if $(KUBERNETES),e2e/released,e2e) $(ARGS)
 
-# It builds only the programs and images that the selected workloads use.
+# It builds only the programs and images that the selected workloads use. Cached bytecode speeds up
+# each restart of the node-info sidecar.
 explore: environment-dev
-	@exec $(programs) $(venv)/python -m e2e.explore $(ARGS)
+	@exec env -u PYTHONDONTWRITEBYTECODE $(programs) $(venv)/python -m e2e.explore $(ARGS)
 
 storage-suite: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)

@@ -111,11 +111,16 @@ class Cluster:
         environment.namespace.clean_up()
 
 
+def isolate_mounts() -> None:
+    """Hide the mounts of real nodes from the host, in this thread and those that it starts."""
+    if real_node.unavailable_reason() is None:
+        mounts.enter_private_namespace()
+
+
 @contextmanager
 def running_cluster(directory: RunDirectory, programs: Programs) -> Iterator[Cluster]:
     """Run a cluster during the block. Raises UnexpectedExit if a component fails to start."""
-    if real_node.unavailable_reason() is None:
-        mounts.enter_private_namespace()
+    isolate_mounts()
     processes = Processes(directory.logs)
     with ExitStack() as stack:
         stack.callback(processes.stop)

@@ -12,10 +12,11 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from itertools import chain
 from pathlib import Path
 
-from e2e.cluster.cluster import running_cluster
+from e2e.cluster.cluster import isolate_mounts, running_cluster
 from e2e.cluster.processes import UnexpectedExit
 from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.run_directory import run_directory
@@ -24,7 +25,7 @@ from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import nomad
 from e2e.explore.actions import ACTIONS
 from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults, default_names
-from e2e.explore.kubernetes_session import Session, control_plane_programs
+from e2e.explore.kubernetes_session import Limits, Session, control_plane_programs
 from e2e.explore.nomad import CANNOT_EXPLORE
 from e2e.explore.reproduction import reproduce_option
 from e2e.prepare import prepare_explore
@@ -35,6 +36,10 @@ NOMAD = "nomad"
 FOUND, INTERRUPTED = 1, 130
 
 KNOWN_FINDINGS = Path(__file__).with_name("known-findings.yaml")
+
+_MAX_CLUSTERS = 3
+"""How many families run at once. Alone, a family leaves the CPUs idle during its last workloads."""
+_LONGEST_FIRST = [Faults.ACTIONS, Faults.API, Faults.CONTROLLERS, Faults.ERRORS, Faults.STARTUP]
 
 
 def main(arguments: list[str]) -> int:
@@ -49,9 +54,8 @@ def main(arguments: list[str]) -> int:
     handle_termination_signals()
     codes: dict[str, int] = {}
     try:
-        for faults in options.families if names else ():
-            selected = options.defaults.get(faults, names)
-            codes |= _explore_kubernetes(selected, faults, options, explore_options)
+        if names:
+            codes |= _explore_kubernetes(names, options, explore_options)
         if NOMAD in options.names:
             own = _workload_options(NOMAD, Faults.ERRORS, options, explore_options)
             findings = f"--findings={options.findings / NOMAD}"
@@ -94,8 +98,8 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
         "--everything",
         dest="families",
         action="store_const",
-        const=list(Faults),
-        help="run each family of faults in turn, by default on all Kubernetes workloads",
+        const=_LONGEST_FIRST,
+        help="run every family of faults, by default on all Kubernetes workloads",
     )
     parser.add_argument("--no-known", action="store_true", help="report known findings too")
     parser.add_argument(
@@ -135,35 +139,41 @@ _FAULT_OPTIONS = {
 
 
 def _explore_kubernetes(
-    names: Sequence[str],
-    faults: Faults,
-    options: argparse.Namespace,
-    explore_options: Sequence[str],
+    names: Sequence[str], options: argparse.Namespace, explore_options: Sequence[str]
 ) -> Mapping[str, int]:
-    def workload_options(name: str) -> list[str]:
-        return _workload_options(name, faults, options, explore_options)
+    """Explore each family of faults on a cluster of its own, and return the exit codes."""
+    limits = Limits()
 
-    is_one_of_several = len(options.families) > 1
-    findings = options.findings / faults if is_one_of_several else options.findings
-    if is_one_of_several:
-        print(f"\n=== {faults}", flush=True)
-    with (
-        run_directory() as directory,
-        running_cluster(directory, control_plane_programs(names)) as cluster,
-    ):
-        codes = Session(cluster, faults, findings, workload_options).explore(names)
-    return {" ".join(_arguments(name, faults)): code for name, code in codes.items()}
+    def explore(faults: Faults) -> Mapping[str, int]:
+        def workload_options(name: str) -> list[str]:
+            return _workload_options(name, faults, options, explore_options)
 
+        if limits.stop.is_set():
+            return {}
+        selected = options.defaults.get(faults, names)
+        findings = options.findings / faults if len(options.families) > 1 else options.findings
+        with (
+            run_directory() as directory,
+            running_cluster(directory, control_plane_programs(selected)) as cluster,
+        ):
+            return Session(cluster, faults, findings, workload_options, limits).explore(selected)
 
-def _arguments(name: str, faults: Faults) -> list[str]:
-    return [name] if faults is Faults.ERRORS else [name, f"--{faults}"]
+    codes: dict[str, int] = {}
+    isolate_mounts()
+    with ThreadPoolExecutor(_MAX_CLUSTERS) as pool:
+        try:
+            for result in as_completed(pool.submit(explore, each) for each in options.families):
+                codes |= result.result()
+        finally:
+            limits.stop.set()
+    return codes
 
 
 def _workload_options(
     name: str, faults: Faults, options: argparse.Namespace, explore_options: Sequence[str]
 ) -> list[str]:
     """Add the known findings and the reproduce command to the user's `explore_options`."""
-    arguments = _arguments(name, faults)
+    arguments = [name, *faults.options]
     given = {option.partition("=")[0] for option in explore_options}
     known = [] if given & {"--known", "--write-known"} else [f"--known={KNOWN_FINDINGS}"]
     if options.no_known:

@@ -18,6 +18,11 @@ class Faults(StrEnum):
     STARTUP = "startup-faults"
     CONTROLLERS = "controller-faults"
 
+    @property
+    def options(self) -> list[str]:
+        """The options of `make explore` that select this family."""
+        return [] if self is Faults.ERRORS else [f"--{self}"]
+
 
 _NOT_CONTROLLERS = tuple(faults for faults in Faults if faults is not Faults.CONTROLLERS)
 

@@ -1,4 +1,4 @@
-"""Explore several workloads on one cluster, each with its own driver and thread."""
+"""Explore one family of faults on its own cluster. Each workload has a driver and a thread."""
 
 # ruff: noqa: S603, T201 - part of a command-line program that runs other programs
 
@@ -9,7 +9,7 @@ import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -45,6 +45,15 @@ def workload_programs(cluster: Cluster, name: str) -> Programs:
     return replace(cluster.programs, flags=EXPLORATIONS[name].program_flags)
 
 
+class Limits:
+    """What the sessions of one command share, so that together they do not overload the machine."""
+
+    def __init__(self) -> None:
+        self.running = threading.Semaphore(_MAX_WORKLOADS)
+        self.starting = threading.Semaphore(_MAX_STARTING)
+        self.stop = threading.Event()
+
+
 class Session:
     """Explores one family of faults. `options` gives a workload's `mockdriver explore` options."""
 
@@ -54,50 +63,57 @@ class Session:
         faults: Faults,
         findings: Path,
         options: Callable[[str], Sequence[str]],
+        limits: Limits,
     ) -> None:
         self._cluster = cluster
         self._faults = faults
         self._findings = findings
         self._options = options
-        self._starting = threading.Semaphore(_MAX_STARTING)
+        self._limits = limits
         self._shared_controller = threading.Lock()
-        self._stop = threading.Event()
 
     def explore(self, names: Sequence[str]) -> Mapping[str, int]:
-        """Print each workload's report in order, and return the exit codes by name."""
+        """Print each workload's report in order, and return the exit codes by title."""
         if any(EXPLORATIONS[name].has_snapshots for name in names):
             prepare_snapshots(self._cluster, self._faults)
-        with ThreadPoolExecutor(_MAX_WORKLOADS) as pool:
+        with ThreadPoolExecutor(len(names)) as pool:
             try:
-                results = {name: pool.submit(self._explore, name) for name in names}
+                results = {name: pool.submit(self._explore_in_turn, name) for name in names}
                 for name, result in results.items():
                     while not wait([result], _POLL_SECONDS).done:
                         for process in self._cluster.processes.unexpected_exits():
                             process.restart()
                     result.result()
-                    report = self._report(name).read_text(encoding="utf-8")
-                    print(f"\n{name}:\n{report}", end="", flush=True)
-            finally:
-                self._stop.set()
-        return {name: result.result() for name, result in results.items()}
+                    if not self._limits.stop.is_set():
+                        report = self._report(name).read_text(encoding="utf-8")
+                        print(f"\n{self._title(name)}:\n{report}", end="", flush=True)
+            except BaseException:
+                self._limits.stop.set()
+                raise
+        return {self._title(name): result.result() for name, result in results.items()}
+
+    def _title(self, name: str) -> str:
+        return " ".join([name, *self._faults.options])
 
     def _report(self, name: str) -> Path:
         return self._findings / name / "report.txt"
+
+    def _explore_in_turn(self, name: str) -> int:
+        """Wait for a turn. Workloads that inject faults into a shared controller run one by one."""
+        is_exclusive = self._faults is Faults.CONTROLLERS or (
+            self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
+        )
+        with self._shared_controller if is_exclusive else self._limits.running:
+            return CANNOT_EXPLORE if self._limits.stop.is_set() else self._explore(name)
 
     def _explore(self, name: str) -> int:
         """Explore one workload. If its components cannot run, the other workloads go on."""
         logs = self._findings / name / "logs"
         logs.mkdir(parents=True, exist_ok=True)
         self._report(name).write_bytes(b"")
-        is_exclusive = self._faults is Faults.CONTROLLERS or (
-            self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
-        )
         programs = workload_programs(self._cluster, name)
         try:
-            with (
-                self._shared_controller if is_exclusive else nullcontext(),
-                self._cluster.driver_environment(name, programs=programs) as environment,
-            ):
+            with self._cluster.driver_environment(name, programs=programs) as environment:
                 try:
                     return self._prepare_and_explore(name, environment)
                 finally:
@@ -111,8 +127,8 @@ class Session:
             return CANNOT_EXPLORE
 
     def _prepare_and_explore(self, name: str, environment: DriverEnvironment) -> int:
-        with self._starting:
-            if self._stop.is_set():
+        with self._limits.starting:
+            if self._limits.stop.is_set():
                 return CANNOT_EXPLORE
             prepare(self._cluster, environment, name, self._faults)
         options = [f"--findings={self._findings / name}", *self._options(name)]
@@ -120,7 +136,7 @@ class Session:
         print(f"{name}: writing progress to {self._report(name)}\n", end="", flush=True)
         with self._report(name).open("ab") as output:
             process = subprocess.Popen(command, stdout=output, stderr=output)
-        return supervise(process, environment, self._stop)
+        return supervise(process, environment, self._limits.stop)
 
 
 def supervise(
