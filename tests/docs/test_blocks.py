@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from itertools import pairwise
 
 import pytest
 import yaml
@@ -178,6 +179,15 @@ def test_console_examples_have_no_test_scaffolding():
     commands = [command for command in COMMANDS if "| kubectl apply" not in command.text]
 
     assert [command for command in commands if scaffolding.search(command.text)] == []
+
+
+def test_console_examples_wait_for_the_servers_that_they_start():
+    # background.sh waits by itself, but a reader's shell does not.
+    servers = ("mockdriver serve", "mockdriver agent")
+
+    for command, following in pairwise(COMMANDS):
+        if command.text.startswith(servers) and command.text.endswith(" &"):
+            assert following.text.startswith((*servers, "mockdriver wait")), command
 
 
 @pytest.mark.parametrize("start", PAUSES)

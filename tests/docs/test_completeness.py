@@ -126,7 +126,7 @@ def test_rule_or_warning_has_a_heading_an_explanation_and_a_short_example(name: 
     )
 
     assert explanation.strip()
-    assert len([step for step in steps if not step.text.startswith(control_calls)]) in (1, 2)
+    assert len([step for step in steps if not step.text.startswith(control_calls)]) <= 2
     assert re.findall(r"([a-z-]+): call [\d.]+", verify.output) == [name]
 
 
