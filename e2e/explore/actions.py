@@ -18,7 +18,7 @@ from e2e.explore.current_run import connect, node_names
 from e2e.explore.driver_relay import OUTAGE_SECONDS
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import RunRecord, run_record, sidecar_names
-from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE
+from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
 
@@ -39,22 +39,33 @@ def delete_sources(api: Api, namespace: str, record: RunRecord) -> None:
     _delete(api, namespace, sources)
 
 
-def delete_node(api: Api, namespace: str, record: RunRecord) -> str:
-    """Delete the only node, or the one that the first claim has selected. Return its name."""
-    node, *others = node_names().values()
+def delete_node(api: Api, namespace: str, record: RunRecord) -> Json:
+    """Delete the only node, or the one that the first claim has selected. Return the old Node."""
+    name, *others = node_names().values()
     if others:
         claim = api.get(CLAIM, record.created[0][1], namespace)
-        node = claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"]
-    api.delete(NODE, node)
-    wait_until(lambda: api.find(CSI_NODE, node) is None, f"the CSINode of {node} is gone")
+        name = claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"]
+    node = api.get(NODE, name)
+    api.delete(NODE, name)
+    wait_until(lambda: api.find(CSI_NODE, name) is None, f"the CSINode of {name} is gone")
     return node
 
 
 def recreate_node(api: Api, namespace: str, record: RunRecord) -> None:
     """Delete a node, and restart its kubelet, which registers it under the same name."""
+    components.kill_kubelet(_instance_of(delete_node(api, namespace, record)), record)
+
+
+def replace_node(api: Api, namespace: str, record: RunRecord) -> None:
+    """Replace a Node with a copy while its kubelet keeps running, and register the plugin again."""
     node = delete_node(api, namespace, record)
-    (instance,) = (instance for instance, name in node_names().items() if name == node)
-    components.kill_kubelet(instance, record)
+    metadata = {field: node["metadata"][field] for field in ("name", "labels", "annotations")}
+    api.create(node | {"metadata": metadata})
+    components.unregister_plugin(_instance_of(node))
+
+
+def _instance_of(node: Json) -> str:
+    return next(id for id, name in node_names().items() if name == node["metadata"]["name"])
 
 
 def stop_driver(api: Api, namespace: str, record: RunRecord) -> None:
@@ -116,6 +127,7 @@ ACTIONS: Mapping[str, tuple[_Change | None, bool]] = {
     "delete-node": (delete_node, False),
     "delete-node-and-kill": (delete_node, True),
     "recreate-node": (recreate_node, False),
+    "replace-node": (replace_node, False),
 }
 
 

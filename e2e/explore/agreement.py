@@ -133,9 +133,9 @@ def compare_attachments(
 def _limit_differences(run: CurrentRun) -> Iterator[Difference]:
     """Check each node's limit. It may or may not count the attachments that earlier runs leaked."""
     for instance, node in run.nodes.items():
-        if run.registration(node):
+        if entry := run.registration(node):
             info = run.control.cloud.GetNodeInfo(node_id=instance)
-            count, highest = run.limit(node), info.max_volumes_per_node
+            count, highest = entry.get("allocatable", {}).get("count"), info.max_volumes_per_node
             if count not in range(highest - len(info.published_volumes), highest + 1):
                 yield Difference("limit", f"{node} has the limit {count}, not {highest}")
 

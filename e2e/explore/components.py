@@ -102,10 +102,19 @@ def kill(name: str, process: psutil.Process, record: RunRecord) -> None:
 def exits(logs: Mapping[Path, bytes]) -> list[Exit]:
     """Return the exits that these logs record."""
     return [
-        exit._replace(name=KUBELET) if _NODE_MARK in exit.name else exit
+        exit._replace(name=_component(exit.name))
         for log in logs.values()
         for exit in exits_in(log.decode(errors="replace"))
     ]
+
+
+def with_data_races(logs: Mapping[Path, bytes]) -> set[str]:
+    """Return the components in whose logs Go's race detector has reported a race."""
+    return {_component(path.stem) for path, log in logs.items() if b"WARNING: DATA RACE\n" in log}
+
+
+def _component(process_name: str) -> str:
+    return KUBELET if _NODE_MARK in process_name else process_name
 
 
 def unexpected(all_exits: list[Exit], record: RunRecord) -> Iterator[Exit]:

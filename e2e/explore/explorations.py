@@ -54,6 +54,8 @@ class Exploration(NamedTuple):
     """Fields of the KubeletConfiguration of real nodes."""
     options: Sequence[str] = ()
     """Options of `mockdriver explore`."""
+    max_calls: int | None = None
+    """How many CSI calls get faults, if the later ones are like the first."""
     patience_seconds: int = PATIENCE_SECONDS
     """How long a step may make no progress. It must exceed the periods that the workload awaits."""
     families: Sequence[Faults] = _NOT_CONTROLLERS
@@ -84,7 +86,7 @@ cloud:
 _ATTACHER, _RESIZER, _SNAPSHOTTER = ["csi-attacher"], ["csi-resizer"], ["csi-snapshotter"]
 _FOUR_NODES = ["i-1", "i-2", "i-3", "i-4"]
 _LOOKUPS = ["ControllerGetNodeInfo", "NodeGetInfo"]
-_RECREATE = ["recreate-node"]
+_RECREATE = ["recreate-node", "replace-node"]
 _DELETE_OR_RECREATE = ["delete-node", "delete-node-and-kill", *_RECREATE]
 _HEALTH_GATE = ["--feature-gates=CSIVolumeHealth=true"]
 _DEFAULT_TIMING = {
@@ -149,8 +151,15 @@ EXPLORATIONS: Mapping[str, Exploration] = {
     "many": Exploration(
         ["CreateVolume"],
         _ATTACHER,
-        options=["--max-runs=18"],  # The claims are alike, so the later faults would repeat these.
+        max_calls=1,
         families=[Faults.ERRORS, Faults.ACTIONS, Faults.STARTUP],
+    ),
+    "expand-many": Exploration(
+        ["ControllerExpandVolume"],
+        _RESIZER,
+        driver_flags=["--capability=node.EXPAND_VOLUME=off"],
+        max_calls=1,
+        families=[Faults.ERRORS],
     ),
     "second-driver": Exploration(
         ["CreateVolume", "ControllerPublishVolume", "CreateSnapshot"],
@@ -204,7 +213,7 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         driver_spec={"nodeAllocatableUpdatePeriodSeconds": 10_000_000},
         kubelet_settings=_DEFAULT_TIMING,
         patience_seconds=30,
-        options=["--max-runs=63"],  # Each retry of the attach causes another lookup.
+        max_calls=3,  # Each retry of the attach causes another lookup.
         node_actions=_RECREATE,
     ),
 }

@@ -40,6 +40,9 @@ _CUSTOM_KINDS = {
     Faults.STARTUP: startup_faults.KINDS,
 }
 
+_POINTS = 3
+"""An action runs before a call, after it, and after a timeout."""
+
 _CONTROLLER_PATIENCE_SECONDS = 40
 """The PersistentVolume controller repeats a failed write only at its resync, every 15 seconds."""
 
@@ -81,6 +84,9 @@ def explore_command(
         kinds = [*(kind.name for kind in DEFAULT_KINDS), volume_health.KIND]
         defaults.append(f"--custom-kind={volume_health.KIND}")
     defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
+    if exploration.max_calls and faults not in _CUSTOM_KINDS and "--only" not in given:
+        per_call = _POINTS * len(kinds) if faults is Faults.ACTIONS else len(kinds or DEFAULT_KINDS)
+        defaults.append(f"--max-runs={exploration.max_calls * per_call}")
     endpoint = environment.driver.socket
     return [
         *("env", *(f"{variable}={value}" for variable, value in variables.items())),

@@ -68,6 +68,10 @@ def _finish_expansion(objects: Objects, claim: str) -> None:
         ),
     )
     objects.running_pod(claim)
+    _wait_until_expanded(objects, claim)
+
+
+def _wait_until_expanded(objects: Objects, claim: str) -> None:
     objects.wait(CLAIM, claim, "is expanded", lambda status: status["capacity"] == _EXPANDED)
 
 
@@ -125,6 +129,17 @@ def many(objects: Objects) -> None:
     objects.wait_until_running(objects.pod([objects.claim() for _ in range(_MANY_CLAIMS)]))
 
 
+def expand_many(objects: Objects) -> None:
+    """Expand many volumes at once, with a driver that needs no expansion on the node."""
+    claims = [objects.claim() for _ in range(_MANY_CLAIMS)]
+    for claim in claims:
+        objects.wait_until_bound(claim)
+    for claim in claims:
+        objects.change_claim(claim, resources={"requests": _EXPANDED})
+    for claim in claims:
+        _wait_until_expanded(objects, claim)
+
+
 def second_driver(objects: Objects) -> None:
     """Use a volume while the objects of another driver wait for their own sidecars."""
     other_driver.create_objects(objects)
@@ -156,7 +171,7 @@ WORKLOADS: Mapping[str, Callable[[Objects], None]] = {
         for workload in (
             *(provision, mount, move, block, expand, snapshot, restore, clone, register),
             *(group, modify, offline, inline, shared, topology, many, second_driver),
-            *(republish, health, refresh, full),
+            *(expand_many, republish, health, refresh, full),
         )
     },
     # These differ from another workload only in their setup.

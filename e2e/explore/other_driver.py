@@ -1,4 +1,4 @@
-"""Create the objects of another CSI driver, which the explored driver's sidecars must ignore."""
+"""Create the objects of another CSI driver and an NFS volume, which the sidecars must ignore."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from e2e.explore.run_record import run_record
 from e2e.explore.workload_objects import Objects, fresh_name
-from e2e.objects.kinds import CLAIM, KINDS, SNAPSHOT_CONTENT, Json
+from e2e.objects.kinds import ATTRIBUTES_CLASS, KINDS, SNAPSHOT_CONTENT, Json
 from e2e.objects.volumes import claim_of_class, persistent_volume, storage_class, volume_attachment
 from mockdriver.client import Call
 
@@ -17,7 +17,7 @@ _DRIVER = "other.example.com"
 def create_objects(objects: Objects) -> None:
     """Leave work for each of the other driver's sidecars, which do not run."""
     namespace, disk = objects.namespace, f"other-{fresh_name()}"
-    class_name, bound, pending, released, content = (fresh_name() for _ in range(5))
+    class_name, bound, nfs, pending, released, content = (fresh_name() for _ in range(6))
 
     def create(manifest: Json) -> Json:
         kind, name = KINDS[manifest["kind"]], manifest["metadata"]["name"]
@@ -37,11 +37,30 @@ def create_objects(objects: Objects) -> None:
     )
     node = next(iter(objects.run.nodes.values()))
     create(volume_attachment(bound, driver=_DRIVER, disk=disk, node=node))
-    to_expand = claim_of_class(bound, class_name)
-    to_expand["spec"]["volumeName"] = bound
-    create(to_expand)
-    objects.wait(CLAIM, bound, "is bound", lambda status: status.get("phase") == "Bound")
-    objects.change_claim(bound, resources={"requests": {"storage": "2Gi"}})
+    create(_nfs_volume(nfs, class_name, namespace))
+    create(ATTRIBUTES_CLASS.manifest(class_name, driverName=_DRIVER, parameters={"iops": "1"}))
+    for name in (bound, nfs):
+        claim = claim_of_class(name, class_name)
+        claim["spec"]["volumeName"] = name
+        create(claim)
+        objects.wait_until_bound(name)
+        objects.change_claim(
+            name, resources={"requests": {"storage": "2Gi"}}, volumeAttributesClassName=class_name
+        )
+
+
+def _nfs_volume(name: str, class_name: str, namespace: str) -> Json:
+    """Return a volume without a CSI source. No pod uses it, so its server need not exist."""
+    volume = persistent_volume(
+        name,
+        driver=_DRIVER,
+        disk=name,
+        claim=(namespace, name),
+        storageClassName=class_name,
+        nfs={"server": "nfs.invalid", "path": "/"},
+    )
+    del volume["spec"]["csi"]
+    return volume
 
 
 def _released_volume(name: str, disk: str, namespace: str) -> Json:

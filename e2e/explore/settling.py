@@ -48,7 +48,7 @@ def settle(run: CurrentRun) -> None:
         _discard_pending_work(run)
     for instance in run.nodes:
         _restore_node(run, instance)
-    _report_exits()
+    _report_from_logs()
 
 
 def _report_foreign_call(run: CurrentRun) -> None:
@@ -140,7 +140,8 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
         wait_until(is_registered, description)
 
 
-def _report_exits() -> None:
+def _report_from_logs() -> None:
+    """Save the run's logs, and report the exits and data races in them."""
     with run_record() as record:
         killed = Counter(record.killed)
     wait_until(lambda: killed <= _logged_exits(), "the killed components have exited")
@@ -149,6 +150,8 @@ def _report_exits() -> None:
     # The number of exits in a crash loop depends on timing, so report each component once.
     for name, code in dict(components.unexpected(components.exits(logs), record)).items():
         report_problem(f"exited/{name}", f"{name} exited with {code}, and was restarted")
+    for name in sorted(components.with_data_races(logs)):
+        report_problem(f"data-race/{name}", f"the log of {name} has a report of the race detector")
 
 
 def main() -> None:

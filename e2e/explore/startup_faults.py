@@ -18,6 +18,7 @@ from e2e.explore.run_record import (
     offer_faults,
     report_fault_reached,
     run_record,
+    sidecar_names,
 )
 from mockdriver.client import ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
@@ -33,13 +34,14 @@ KINDS = tuple(_FAULTS)
 
 def begin(run: CurrentRun) -> None:
     """Apply the current run's fault if it is one of these, and restart its component."""
-    sidecars = components.restarted_sidecars()
+    names = {KUBELET, *sidecar_names()}
     if not current_fault():
-        names = sorted({KUBELET, *sidecars} & set(faulted_components()))
-        offer_faults(f"{name}/start:1:{kind}" for name in names for kind in KINDS)
+        offered = sorted(names & set(faulted_components()))
+        offer_faults(f"{name}/start:1:{kind}" for name in offered for kind in KINDS)
     name, kind = current_fault().partition("/")[0], current_fault_kind()
-    if kind not in KINDS or name not in (KUBELET, *sidecars):
+    if kind not in KINDS or name not in names:
         return
+    sidecars = components.restarted_sidecars()
     run.control.faults.CreateFault(fault=_FAULTS[kind])
     with run_record() as record:
         if name == KUBELET:

@@ -48,7 +48,9 @@ class Objects(ExitStack):
         return self._create(CLAIM, manifest)
 
     def bound_claim(self, **spec: object) -> str:
-        name = self.claim(**spec)
+        return self.wait_until_bound(self.claim(**spec))
+
+    def wait_until_bound(self, name: str) -> str:
         self.wait(CLAIM, name, "is bound", lambda status: status.get("phase") == "Bound")
         return name
 
