@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import cached_property
+from itertools import takewhile
 from pathlib import Path
 
 from e2e.cluster.api import Api
@@ -54,6 +55,7 @@ class CurrentRun:
         self.namespace = namespace
         self.driver = str(api.get(STORAGE_CLASS, namespace)["provisioner"])
         self.nodes = node_names()
+        self._calls: list[Call] = []
         self.patience = Patience(self.calls, self.object_states)
         with run_record() as record:
             if not record.started:
@@ -70,10 +72,12 @@ class CurrentRun:
         return [call for call in self.all_calls() if call.rpc in RPCS]
 
     def all_calls(self) -> list[Call]:
-        listed = self.control.journal.ListCalls(
-            filter=CallFilter(after=self.after), limit=_MAX_CALLS
-        )
-        return [Call(call) for call in listed.calls]
+        """Return the run's latest CSI calls. Only those that may have changed are requested."""
+        finished = list(takewhile(lambda call: call.code != "RUNNING", self._calls))
+        after = finished[-1].sequence if finished else self.after
+        listed = self.control.journal.ListCalls(filter=CallFilter(after=after), limit=_MAX_CALLS)
+        self._calls = [*finished, *map(Call, listed.calls)][-_MAX_CALLS:]
+        return self._calls
 
     def objects(self) -> list[Json]:
         """Return the objects in the namespace, and the driver's cluster-scoped objects."""

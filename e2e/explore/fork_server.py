@@ -6,6 +6,7 @@ time than the cluster needs for the run. fork_client.py takes the place of such 
 
 from __future__ import annotations
 
+import gc
 import importlib
 import json
 import os
@@ -14,6 +15,9 @@ import socketserver
 import sys
 import threading
 import traceback
+
+_LAZY_IMPORTS = ("httpcore",)
+"""httpx imports this when it creates its first client, which would happen in every fork."""
 
 
 class _Server(socketserver.ForkingMixIn, socketserver.UnixStreamServer):
@@ -56,8 +60,9 @@ def _run(module: str) -> int:
 
 
 def main(path: str, *modules: str) -> None:
-    for module in modules:
+    for module in (*modules, *_LAZY_IMPORTS):
         importlib.import_module(module)
+    gc.freeze()  # Otherwise, a collection in a fork copies the pages of all these objects.
     with _Server(path, _Command) as server:
         server.serve_forever()
 
