@@ -96,6 +96,13 @@ def test_step_without_progress_is_stuck_later_on_a_busy_machine(clock, calls_at,
     assert clock.now == pytest.approx(15 * slowdown, abs=2 * slowdown)
 
 
+def test_backoff_of_a_correct_component_extends_the_wait(clock):
+    with pytest.raises(WaitTimeout, match="no progress in 25 s"):
+        Patience(list).wait_until(lambda: False, "the step", backoff_seconds=10)
+
+    assert clock.now == pytest.approx(25, abs=1)
+
+
 def test_step_gives_up_on_a_fault_that_fails_five_calls(clock):
     def calls():
         return [call(code="INTERNAL", faults=["explore"])] * int(clock.now)

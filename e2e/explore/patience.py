@@ -55,11 +55,14 @@ class Patience:
         condition: Callable[[], _Result | None],
         description: str,
         milestones: Callable[[], Iterable[Hashable]] = tuple,
+        backoff_seconds: float = 0,
     ) -> _Result:
         """Return the first truthy result of `condition`. Raises WaitTimeout if the step is stuck.
 
-        A value that `milestones` yields for the first time is also progress.
+        A value that `milestones` yields for the first time is also progress. `backoff_seconds`
+        extends the wait, for a step that a correct component may pause.
         """
+        seconds = self._seconds + backoff_seconds
         reached: set[Hashable] = set()
         earlier_errors = _injected_errors(self._calls())
         waited, interval, now = 0.0, _FIRST_POLL_SECONDS, time.monotonic()
@@ -73,8 +76,8 @@ class Patience:
             reached |= current
             if _injected_errors(calls) - earlier_errors >= _MAX_INJECTED_ERRORS:
                 raise WaitTimeout(f"the fault keeps failing calls while waiting for: {description}")
-            if waited >= self._seconds:
-                raise WaitTimeout(f"no progress in {self._seconds:g} s waiting for: {description}")
+            if waited >= seconds:
+                raise WaitTimeout(f"no progress in {seconds:g} s waiting for: {description}")
             factor = slowdown()
             time.sleep(min(interval * factor, _MAX_PAUSE_SECONDS))
             previous, now = now, time.monotonic()

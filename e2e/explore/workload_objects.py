@@ -27,6 +27,12 @@ from mockdriver.explore import kinds as fault_kinds
 
 _HOSTNAME_LABEL = "kubernetes.io/hostname"
 
+_POD_BACKOFF_SECONDS = 15
+"""The kubelet's longest pause after a failed sync of a pod.
+
+A sync can fail without any fault, because the API server may not yet let the node read the claim.
+"""
+
 
 class Cancelled(Exception):
     """An action deleted the workload's objects, so the workload must stop."""
@@ -153,8 +159,10 @@ class Objects(ExitStack):
                 has_acted = record.has_acted
                 return is_met()
 
+        description = f"{kind.name} {name} {state}"
+        backoff = _POD_BACKOFF_SECONDS if kind is POD else 0
         try:
-            self.run.patience.wait_until(poll, f"{kind.name} {name} {state}", lambda: [has_acted])
+            self.run.patience.wait_until(poll, description, lambda: [has_acted], backoff)
         except WaitTimeout as error:
             self._report_stall(f"stalled/{kind.name}-{state.replace(' ', '-')}", str(error))
             raise
