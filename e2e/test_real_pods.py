@@ -65,6 +65,21 @@ def wait_until_succeeded(namespace: Namespace, name: str) -> None:
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
+def test_starting_a_node_keeps_the_mounts_of_other_nodes(
+    cluster: Cluster, environment: DriverEnvironment, driver: MockDriver
+) -> None:
+    target = environment.nodes[0].directory / "volume"
+    target.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", target], check=True)
+
+    with cluster.driver_environment() as other:
+        other.start_real_nodes(["i-2"])
+
+    assert target.is_mount()
+
+
+@pytest.mark.scenario(SCENARIO)
+@pytest.mark.real("i-1")
 def test_pods_on_one_node_share_files_that_outlive_them(
     driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:

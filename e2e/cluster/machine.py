@@ -119,6 +119,8 @@ def _change_root(machine: Machine) -> None:
     os.chdir(root)
     _run("pivot_root", ".", "old")
     os.chdir("/")
+    # The old root has the shared mounts of all other nodes. Their unmount must not propagate.
+    _run("mount", "--make-rprivate", "/old")
     _run("umount", "--lazy", "/old")
     Path("/old").rmdir()
     # Mounts that a driver makes in its pod must propagate to the node.
