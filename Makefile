@@ -28,7 +28,7 @@ run_tests = mounts=$$($(venv)/python -m tools.real_mounts) && $(pytest) -m "$(1)
 help:
 	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"
 	@echo "make check          Run the linters, the type checker and the in-process tests, in about a minute."
-	@echo "make test           Run the linters and tests of every kind except e2e, in about 5 minutes."
+	@echo "make test           Run the linters and tests of every kind except e2e, in about 6 minutes."
 	@echo "make test-extended  Run the long repetitions and slow variants that make test omits."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
 	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' KUBERNETES=version|dir PROGRAMS=dir ATTACHER=file GATE=off"

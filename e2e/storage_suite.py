@@ -49,7 +49,7 @@ SKIPPED_TESTS = (
     r"\[Feature:(SELinux|snapshotmetadata|Windows)|\[Disruptive\]"
     "|any volume data source"
 )
-"""The default for --skip. docs/real-kubernetes.md explains why these tests are skipped."""
+"""The default for --skip. e2e/README.md explains why these tests are skipped."""
 
 
 @dataclass(frozen=True)
