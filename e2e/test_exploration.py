@@ -7,14 +7,17 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import threading
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.exits import Exit, exits_in
 from e2e.explore.explorations import Faults
 from e2e.explore.explore_command import explore_command
 from e2e.explore.kubernetes_session import supervise
@@ -37,7 +40,11 @@ Explore = Callable[..., tuple[int, str]]
 
 @pytest.fixture
 def explore(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -> Explore:
-    """A function that explores a workload, and returns the exit code and the report.
+    return explorer(cluster, environment, tmp_path)
+
+
+def explorer(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -> Explore:
+    """Return a function that explores a workload, and returns the exit code and the report.
 
     `before` runs when the environment is ready.
     """
@@ -215,6 +222,33 @@ def test_registration_survives_a_failed_write_of_the_kubelet(
 
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
+
+
+def test_kubelet_that_restarts_before_the_registration_is_no_stall(explore: Explore) -> None:
+    fault = "kubelet/start:1:slow-driver"
+
+    code, report = explore("register", f"--only={fault}", "-ojson", faults=Faults.STARTUP)
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
+
+
+def test_own_attacher_is_explored_in_place_of_the_node_info_sidecar(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    attacher = tmp_path / "my-attacher"
+    attacher.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m e2e.combined_attacher "$@"\n')
+    attacher.chmod(0o755)
+    faults = [f"ControllerGetNodeInfo:1:{kind}-after" for kind in ("kill-caller", "replace-node")]
+    options = [*(f"--only={fault}" for fault in faults), "-ojson"]
+
+    with cluster.driver_environment(programs=replace(cluster.programs, attacher=attacher)) as own:
+        code, report = explorer(cluster, own, tmp_path)("register", *options, faults=Faults.ACTIONS)
+        log = own.sidecars[0].process.log
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
+    assert exits_in(log.read_text()) == [Exit("csi-attacher", -signal.SIGKILL)]
 
 
 def test_reproduce_command_passes_its_options_through_make_unchanged(

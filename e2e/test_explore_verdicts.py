@@ -162,6 +162,15 @@ def test_only_the_exits_that_a_fault_asked_for_are_excused(record, codes, unexpe
     assert [exit.code for exit in components.unexpected(exits, record)] == unexpected
 
 
+def test_data_race_is_charged_to_the_component_that_logged_it():
+    report = b"==================\nWARNING: DATA RACE\nWrite at 0x00c0004f by goroutine 7:\n"
+    logs = {"csi-resizer.log": report, "mount-on-i-1.log": report, "csi-attacher.log": b"WARNING\n"}
+
+    found = components.with_data_races({Path(name): log for name, log in logs.items()})
+
+    assert found == {"csi-resizer", "kubelet"}
+
+
 @pytest.mark.parametrize(
     ("codes", "code", "text"),
     [
