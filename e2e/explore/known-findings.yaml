@@ -94,6 +94,18 @@
   intermittent: true
   reason: docs/upstream-bugs.md#a-group-snapshot-that-is-deleted-as-soon-as-it-is-ready-leaks
 
+- workload: group
+  faults:
+    - snapshot-controller/watch/volumesnapshots:1:delayed-watch
+    - snapshot-controller/watch/volumesnapshotcontents:1:delayed-watch
+  problems:
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshot
+    - reported stuck/VolumeSnapshotContent
+    - reported stuck/VolumeSnapshotContent
+  intermittent: true
+  reason: docs/upstream-bugs.md#the-members-of-a-deleted-group-snapshot-stay-terminating
+
 - workload: modify
   faults:
     - csi-resizer/watch/persistentvolumes:1:delayed-watch
