@@ -51,6 +51,12 @@ def delete_node(api: Api, namespace: str, record: RunRecord) -> Json:
     return node
 
 
+def delete_node_and_workload(api: Api, namespace: str, record: RunRecord) -> None:
+    """Delete the selected node and then the workload, as when a cluster scales down."""
+    delete_node(api, namespace, record)
+    delete_workload(api, namespace, record)
+
+
 def recreate_node(api: Api, namespace: str, record: RunRecord) -> None:
     """Delete a node, and restart its kubelet, which registers it under the same name."""
     components.kill_kubelet(_instance_of(delete_node(api, namespace, record)), record)
@@ -126,6 +132,7 @@ ACTIONS: Mapping[str, tuple[_Change | None, bool]] = {
     **GENERAL_ACTIONS,
     "delete-node": (delete_node, False),
     "delete-node-and-kill": (delete_node, True),
+    "delete-node-and-workload": (delete_node_and_workload, False),
     "recreate-node": (recreate_node, False),
     "replace-node": (replace_node, False),
 }

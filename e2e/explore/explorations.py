@@ -87,7 +87,7 @@ _ATTACHER, _RESIZER, _SNAPSHOTTER = ["csi-attacher"], ["csi-resizer"], ["csi-sna
 _FOUR_NODES = ["i-1", "i-2", "i-3", "i-4"]
 _LOOKUPS = ["ControllerGetNodeInfo", "NodeGetInfo"]
 _RECREATE = ["recreate-node", "replace-node"]
-_DELETE_OR_RECREATE = ["delete-node", "delete-node-and-kill", *_RECREATE]
+_DELETE = ["delete-node", "delete-node-and-kill", "delete-node-and-workload"]
 _HEALTH_GATE = ["--feature-gates=CSIVolumeHealth=true"]
 _DEFAULT_TIMING = {
     "nodeStatusUpdateFrequency": "10s",
@@ -131,7 +131,7 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         _ATTACHER,
         _FOUR_NODES,
         waits_for_consumer=True,
-        node_actions=_DELETE_OR_RECREATE,
+        node_actions=_DELETE + _RECREATE,
     ),
     "capacity": Exploration(
         ["CreateVolume", "DeleteVolume"],
