@@ -82,10 +82,10 @@ def kill_kubelet(instance: str, record: RunRecord) -> None:
 
 
 def kill_relay(record: RunRecord) -> None:
-    socket = str(environment_directory() / driver_relay.SOCKET)
+    words = {driver_relay.__name__, str(environment_directory() / driver_relay.SOCKET)}
 
     def running() -> psutil.Process | None:
-        return next((process for process, command in command_lines() if socket in command), None)
+        return next((process for process, line in command_lines() if words <= set(line)), None)
 
     kill(driver_relay.NAME, wait_until(running, "the relay is running"), record)
 
