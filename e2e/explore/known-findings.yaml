@@ -106,6 +106,15 @@
   intermittent: true
   reason: docs/upstream-bugs.md#the-members-of-a-deleted-group-snapshot-stay-terminating
 
+- workload: "*"
+  faults: [snapshot-controller/watch/persistentvolumeclaims:1:delayed-watch]
+  problems:
+    - leak CreateVolume
+    - reported stuck/PersistentVolume
+    - reported stuck/PersistentVolumeClaim
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-short-lived-snapshot-leaves-its-finalizer-on-the-claim
+
 - workload: modify
   faults:
     - csi-resizer/watch/persistentvolumes:1:delayed-watch
