@@ -16,6 +16,7 @@ from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import components, patience
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
 from e2e.explore.actions import ACTIONS
+from e2e.explore.current_run import has_registered
 from e2e.explore.explorations import EXPLORATIONS, Faults, default_names
 from e2e.explore.explore_command import faulted_components
 from e2e.explore.kubernetes_workloads import WORKLOADS
@@ -160,6 +161,21 @@ def test_only_the_exits_that_a_fault_asked_for_are_excused(record, codes, unexpe
     exits = [Exit("csi-attacher", code) for code in codes]
 
     assert [exit.code for exit in components.unexpected(exits, record)] == unexpected
+
+
+def test_only_a_registration_that_began_after_the_removal_counts():
+    calls = [
+        call("GetInfo", sequence=1),
+        call("NotifyRegistrationStatus", sequence=2, plugin_registered=True),
+        call("GetInfo", sequence=3),
+        call("NotifyRegistrationStatus", sequence=4, error="unavailable"),
+        call("GetInfo", sequence=5),
+        call("NotifyRegistrationStatus", sequence=6, plugin_registered=True),
+    ]
+
+    assert not has_registered(calls[:-1], "", after=1)
+    assert has_registered(calls, "", after=1)
+    assert not has_registered(calls, "another-node", after=1)
 
 
 def test_data_race_is_charged_to_the_component_that_logged_it():

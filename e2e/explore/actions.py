@@ -67,7 +67,7 @@ def replace_node(api: Api, namespace: str, record: RunRecord) -> None:
     node = delete_node(api, namespace, record)
     metadata = {field: node["metadata"][field] for field in ("name", "labels", "annotations")}
     api.create(node | {"metadata": metadata})
-    components.unregister_plugin(_instance_of(node))
+    _register_again([_instance_of(node)], record)
 
 
 def _instance_of(node: Json) -> str:
@@ -84,7 +84,15 @@ def stop_driver(api: Api, namespace: str, record: RunRecord) -> None:
         control.faults.CreateFault(fault=outage)
     record.disconnected += sidecar_names()
     components.kill_relay(record)
-    for instance in node_names():
+    _register_again(list(node_names()), record)
+
+
+def _register_again(instances: Sequence[str], record: RunRecord) -> None:
+    """Remove the plugin from these nodes. The settling step waits until it is back."""
+    with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
+        last_call = control.journal.CountCalls().last_sequence
+    for instance in instances:
+        record.unregistered[instance] = last_call
         components.unregister_plugin(instance)
 
 

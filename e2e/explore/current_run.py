@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import cached_property
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from pathlib import Path
 
 from e2e.cluster.api import Api
@@ -105,6 +105,13 @@ class CurrentRun:
         """Return the driver's volume limit in a node's CSINode, if it has one."""
         count: int | None = (self.registration(node) or {}).get("allocatable", {}).get("count")
         return count
+
+
+def has_registered(calls: Iterable[Call], instance: str, after: int) -> bool:
+    """Return whether a kubelet began to register the plugin after a call, and succeeded."""
+    later = (call for call in calls if call.node_id == instance and call.sequence > after)
+    attempts = dropwhile(lambda call: call.rpc != "GetInfo", later)
+    return any(call.request.get("plugin_registered") for call in attempts)
 
 
 def _state(item: Json) -> Hashable:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from e2e.cluster.users import KUBELET
 from e2e.explore.components import unregister_plugin
+from e2e.explore.current_run import has_registered
 from e2e.explore.run_record import run_record
 from e2e.explore.workload_objects import Objects, fresh_name
 from e2e.objects.kinds import CSI_NODE, NODE
@@ -20,20 +21,20 @@ def register(objects: Objects) -> None:
     def has_new_limit() -> bool:
         return version() != before and objects.run.limit(node) is not None
 
-    _wait_for_restarted_kubelet(objects, node)
+    _wait_for_restarted_kubelet(objects, instance, node)
     before = version()
     unregister_plugin(instance)
     objects.wait_for_step(CSI_NODE, node, "has a limit", has_new_limit)
 
 
-def _wait_for_restarted_kubelet(objects: Objects, node: str) -> None:
+def _wait_for_restarted_kubelet(objects: Objects, instance: str, node: str) -> None:
     """Wait until a kubelet that a startup fault has killed has the plugin again.
 
     A kubelet that is down misses the plugin's removal, and then rightly keeps the CSINode as it is.
     """
 
     def has_plugin() -> bool:
-        return any(call.request.get("plugin_registered") for call in objects.run.all_calls())
+        return has_registered(objects.run.all_calls(), instance, objects.run.after)
 
     with run_record() as record:
         was_killed = KUBELET in record.killed

@@ -39,6 +39,8 @@ class RunRecord:
     """The name of each component that was killed on purpose."""
     disconnected: list[str] = field(default_factory=list)
     """The components whose driver was taken away on purpose. They may exit, but must recover."""
+    unregistered: dict[str, int] = field(default_factory=dict)
+    """For each instance whose plugin an action removed, the last CSI call before that."""
     foreign_ids: list[str] = field(default_factory=list)
     """IDs of another driver's volumes, snapshots and claims, which no CSI call may contain."""
 

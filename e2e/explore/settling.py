@@ -12,14 +12,13 @@ import time
 from collections import Counter
 from collections.abc import Hashable, Sequence
 from contextlib import suppress
-from functools import partial
 
 import psutil
 
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import agreement, api_faults, components, evidence, other_driver, startup_faults
-from e2e.explore.current_run import CurrentRun, current_run
+from e2e.explore.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import report_problem, run_record
 from e2e.objects.kinds import KINDS, NODE, Json
@@ -127,10 +126,18 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
     A kubelet also needs a restart to recreate a Node that an action has deleted.
     """
     node = run.nodes[instance]
-    if run.api.find(NODE, node) is None:
-        with run_record() as record:
+    with run_record() as record:
+        removed_after = record.unregistered.get(instance)
+        if run.api.find(NODE, node) is None:
             components.kill_kubelet(instance, record)
-    is_registered, description = partial(run.registration, node), f"{node} has the driver"
+
+    def is_registered() -> bool:
+        # Until the kubelet notices that the plugin was removed, the CSINode has the old entry.
+        if removed_after and not has_registered(run.all_calls(), instance, removed_after):
+            return False
+        return run.registration(node) is not None
+
+    description = f"{node} has the driver"
     try:
         run.patience.wait_until(is_registered, description)
     except WaitTimeout as error:
