@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"log"
 	"sync"
 )
 
@@ -54,7 +55,10 @@ func (r *runs) watchEvent(target string) bool {
 	if r.counts[target]++; r.counts[target] == 1 {
 		r.observed.Faults = append(r.observed.Faults, name)
 	}
-	r.observed.Reached = r.observed.Reached || name == r.fault
+	if name == r.fault {
+		log.Printf("%s: %s", delayedWatch, target)
+		r.observed.Reached = true
+	}
 	return name == r.fault
 }
 
