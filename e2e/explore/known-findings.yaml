@@ -98,6 +98,7 @@
   faults:
     - snapshot-controller/watch/volumesnapshots:1:delayed-watch
     - snapshot-controller/watch/volumesnapshotcontents:1:delayed-watch
+    - "*-write"
   problems:
     - reported stuck/VolumeSnapshot
     - reported stuck/VolumeSnapshot

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+import time
 from collections.abc import Callable, Mapping
 
 from e2e.cluster.api import ApiError
@@ -22,6 +23,9 @@ from e2e.objects.kinds import CLAIM, NODE, POD, SNAPSHOT
 
 _EXPANDED = {"storage": "2Gi"}
 _MANY_CLAIMS = 12
+
+_GROUP_LIFETIME_SECONDS = 0.5
+"""Longer than the usual lag of a cache, so that a race with the deletion needs a fault."""
 
 
 def provision(objects: Objects) -> None:
@@ -112,6 +116,7 @@ def snapshot(objects: Objects) -> None:
 
 def group(objects: Objects) -> None:
     objects.ready_group_snapshot([objects.bound_claim(), objects.bound_claim()])
+    time.sleep(_GROUP_LIFETIME_SECONDS)
 
 
 def restore(objects: Objects) -> None:
