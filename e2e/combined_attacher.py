@@ -11,7 +11,7 @@ import os
 import sys
 from pathlib import Path
 
-from e2e.cluster import exit_with_parent
+from e2e.cluster.processes import exiting_with_parent
 from tools.kubernetes_programs import BINARIES
 
 _SHARED_FLAGS = ("kubeconfig", "timeout", "retry-interval-max")
@@ -34,8 +34,7 @@ def main() -> int:
 
 
 def _start(command: list[str]) -> None:
-    launcher = [sys.executable, "-I", "-S", exit_with_parent.__file__, str(os.getpid())]
-    os.posix_spawn(sys.executable, [*launcher, *command], os.environ)
+    os.posix_spawn(sys.executable, exiting_with_parent(command), os.environ)
 
 
 if __name__ == "__main__":

@@ -50,10 +50,7 @@ class Process:
     def _start(self) -> None:
         with self.log.open("ab") as output:
             self._popen = subprocess.Popen(  # noqa: S603  (the commands come from the tests)
-                [
-                    *(sys.executable, "-I", "-S", str(_EXIT_WITH_PARENT), str(os.getpid())),
-                    *self._command,
-                ],
+                exiting_with_parent(self._command),
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
@@ -156,6 +153,11 @@ class Processes:
         with signals_blocked():
             while self._all:
                 self._all.pop().stop()
+
+
+def exiting_with_parent(command: Sequence[str]) -> list[str]:
+    """Wrap a command, so that the kernel kills it when the thread that starts it exits."""
+    return [sys.executable, "-I", "-S", str(_EXIT_WITH_PARENT), str(os.getpid()), *command]
 
 
 def without_cluster_variables(variables: Mapping[str, str]) -> dict[str, str]:
