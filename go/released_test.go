@@ -101,3 +101,11 @@ var (
 	_ *int               = &new(Instance).SlotUsers
 	_ map[string]any     = Fields{}
 )
+
+// The functions and methods that 0.4.0 added.
+var (
+	_ func(*Barrier, testing.TB, int, time.Duration)                = (*Barrier).WaitForWithin
+	_ func(*Driver, testing.TB)                                     = (*Driver).BeginTest
+	_ func(*Driver, testing.TB, string, Fields, int, time.Duration) = (*Driver).WaitForCallsWithin
+	_ func(*testing.M, func(testing.TB)) int                        = RunTests
+)

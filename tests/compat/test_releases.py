@@ -10,9 +10,11 @@ from pathlib import Path
 
 import grpc
 import pytest
+import yaml
 from click.testing import CliRunner
 
 from mockdriver.cli import main
+from mockdriver.explore import known_file
 from mockdriver.relay import relay_pb2
 from tests.agent.cluster import free_address
 from tests.compat.surface import call, differences, reflected_server, surface
@@ -25,7 +27,7 @@ def test_public_api_of_each_earlier_release_still_exists():
 
     missing = [
         (release, section, line)
-        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b")
+        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b", "9bbacc00")
         for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
         for line in lines
         if line not in current[section]
@@ -52,7 +54,7 @@ def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
         assert changed_responses("fe80cd3", server.call) == []
 
 
-@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b"])
+@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00"])
 def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(release, tmp_path):
     state = shutil.copyfile(HERE / release / "state.db", tmp_path / "state.db")
     scenario, address = HERE / release / "state.yaml", free_address()
@@ -71,7 +73,7 @@ def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(relea
         assert changed_responses(release, send) == []
 
 
-# The scenarios of cef37169 and 6f0ac37b are the same as those of fbde1f3.
+# The scenarios of cef37169, 6f0ac37b and 9bbacc00 are the same as those of fbde1f3.
 @pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
 def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
@@ -79,6 +81,15 @@ def test_scenarios_of_earlier_releases_still_pass(release):
     result = CliRunner().invoke(main, ["play", *files])
 
     assert result.exit_code == 0, result.output
+
+
+def test_known_findings_of_release_9bbacc00_load_whole():
+    file = HERE / "9bbacc00" / "known-findings.yaml"
+
+    entries = known_file.read(file)
+
+    loaded = [entry.model_dump(mode="json", exclude_unset=True) for entry in entries]
+    assert loaded == yaml.safe_load(file.read_text())
 
 
 def test_compatibility_diff_reports_changes_but_not_additions():
