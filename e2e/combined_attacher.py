@@ -1,7 +1,7 @@
 """A stand-in for a csi-attacher that implements KEP-6011, to test the make variable ATTACHER.
 
 It runs the released attacher and the node-info sidecar with one identity, and exits when either
-does.
+does. With the feature gate off, it runs only the attacher.
 """
 
 from __future__ import annotations
@@ -12,24 +12,36 @@ import sys
 from pathlib import Path
 
 from e2e.cluster.processes import exiting_with_parent
+from e2e.cluster.programs import GATE
 from tools.kubernetes_programs import BINARIES
 
-_SHARED_FLAGS = ("kubeconfig", "timeout", "retry-interval-max")
+_SHARED_FLAGS = ("kubeconfig", "timeout", "retry-interval-start", "retry-interval-max")
+
+_RUN_COPY = """
+import sys, mockdriver.cli, mockdriver.sidecar
+mockdriver.sidecar.__path__ = [sys.argv.pop(1)]
+mockdriver.cli.main()
+"""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
     parser.add_argument("--csi-address", type=Path, required=True)
     parser.add_argument("--feature-gates", required=True)
+    parser.add_argument("--sidecar-source", help="a changed copy of mockdriver/sidecar to run")
     for name in _SHARED_FLAGS:
         parser.add_argument(f"--{name}", dest=name)
     options, attacher_flags = parser.parse_known_args()
     shared = [f"--{name}={value}" for name in _SHARED_FLAGS if (value := getattr(options, name))]
-    driver, proxy = str(options.csi_address), str(options.csi_address.with_name("attacher.sock"))
+    address, proxy = str(options.csi_address), str(options.csi_address.with_name("attacher.sock"))
     # `make explore` recognizes a sidecar by `--csi-address=`, so the children get two words.
-    node_info = [sys.executable, "-m", "mockdriver", "node-info-sidecar", "--proxy-address", proxy]
-    _start([*node_info, "--csi-address", driver, *shared])
-    _start([str(BINARIES / "csi-attacher"), "--csi-address", proxy, *shared, *attacher_flags])
+    if options.feature_gates == f"{GATE}=true":
+        source = options.sidecar_source
+        program = ["-c", _RUN_COPY, source] if source else ["-m", "mockdriver"]
+        sockets = ["--csi-address", address, "--proxy-address", proxy]
+        _start([sys.executable, *program, "node-info-sidecar", *sockets, *shared])
+        address = proxy
+    _start([str(BINARIES / "csi-attacher"), "--csi-address", address, *shared, *attacher_flags])
     return os.waitstatus_to_exitcode(os.wait()[1])
 
 

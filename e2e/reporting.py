@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+import json
+import re
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import httpx
@@ -11,8 +13,14 @@ import pytest
 from e2e.cluster.api import ApiError
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.mock_driver import MockDriver
+from e2e.cluster.namespace import Namespace
 from e2e.cluster.processes import Process
 from e2e.cluster.run_directory import RunDirectory
+from e2e.cluster.users import NODE_INFO_SIDECAR
+from e2e.objects.events import event_lines
+from e2e.objects.kinds import CSI_NODE
+from mockdriver.client import ControlError
 
 RUN = pytest.StashKey[RunDirectory]()
 """The temporary directory of this test session."""
@@ -21,13 +29,16 @@ LOGS = pytest.StashKey[Path]()
 """The directory with this session's logs. It is set only if they were saved."""
 
 _SHOWN_CALLS = 60
+_SHOWN_LINES = 20
+_LOOKUP = "ControllerGetNodeInfo"
+_ERROR_LINE = re.compile(r"^[EWF]\d{4} |WARNING|ERROR|forbidden| err=")
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add CSI calls, Events and crashed processes to a failure report, and keep the logs."""
+    """Add CSI calls, nodes, Events and log excerpts to a failure report, and keep the logs."""
     report = yield
     if report.failed:
         if RUN in item.config.stash:
@@ -35,7 +46,7 @@ def pytest_runtest_makereport(
         fixtures = getattr(item, "funcargs", {})
         for fixture in fixtures.values():
             if isinstance(fixture, DriverEnvironment):
-                report.sections += _environment_sections(fixture)
+                report.sections += environment_sections(fixture)
         cluster = fixtures.get("cluster")
         if isinstance(cluster, Cluster):
             report.sections += _crash_sections(cluster.processes.unexpected_exits())
@@ -50,19 +61,52 @@ def pytest_terminal_summary(
         terminalreporter.write_line(f"logs of all programs: {config.stash[LOGS]}")
 
 
-def _environment_sections(environment: DriverEnvironment) -> list[tuple[str, str]]:
-    sections = []
+def environment_sections(environment: DriverEnvironment) -> list[tuple[str, str]]:
+    """Return the title and text of each diagnostic that is not empty."""
+    sections = {}
     if environment.has_driver:
-        calls = [
+        sections["most recent CSI calls"] = [
             f"{call.rpc} {call.volume_id or ''} {call.node_id or ''} {call.code}"
             for call in environment.driver.calls.all()[-_SHOWN_CALLS:]
         ]
-        sections.append(("most recent CSI calls", "\n".join(calls)))
+        sections["most recent lookups"] = _lookups(environment.driver)
     try:
-        sections.append(("events", "\n".join(environment.namespace.events())))
+        sections["events"] = environment.namespace.events()
+        sections["nodes"] = list(_nodes(environment.namespace))
     except (ApiError, httpx.TransportError) as error:
-        sections.append(("events", f"cannot list events: {error}"))
-    return sections + _crash_sections(environment.processes.unexpected_exits())
+        sections["API server"] = [f"cannot list objects: {error}"]
+    crashed = environment.processes.unexpected_exits()
+    for sidecar in environment.sidecars:
+        if sidecar.name in ("csi-attacher", NODE_INFO_SIDECAR) and sidecar.process not in crashed:
+            sections[f"log of {sidecar.name}"] = _log_excerpt(sidecar.process)
+    texts = [(title, "\n".join(lines)) for title, lines in sections.items() if lines]
+    return texts + _crash_sections(crashed)
+
+
+def _lookups(driver: MockDriver) -> list[str]:
+    """List the lookups with their responses. Only a running driver knows those in flight."""
+    try:
+        lines = [f"{call.start:%T.%f} {call}" for call in driver.control.calls(_LOOKUP)]
+    except ControlError:
+        lines = list(map(str, driver.calls.matching(_LOOKUP)))
+    return lines[-_SHOWN_LINES:] or ["none"]
+
+
+def _nodes(namespace: Namespace) -> Iterator[str]:
+    for node in namespace.nodes():
+        name = node["metadata"]["name"]
+        yield f"CSINode {name}: {json.dumps((namespace.find(CSI_NODE, name) or {}).get('spec'))}"
+        yield f"  Node labels: {json.dumps(node['metadata']['labels'])}"
+        for line in event_lines(namespace.csinode_events(name))[-_SHOWN_LINES:] or ["none"]:
+            yield f"  Event: {line}"
+
+
+def _log_excerpt(process: Process) -> list[str]:
+    """Return the end of a log, after the errors that verbose lines have pushed out of it."""
+    lines = process.log_tail(1_000_000).splitlines()
+    earlier, end = lines[:-_SHOWN_LINES], lines[-_SHOWN_LINES:]
+    errors = [line for line in earlier if _ERROR_LINE.search(line)][-_SHOWN_LINES:]
+    return [*errors, "...", *end] if earlier else end
 
 
 def _crash_sections(processes: list[Process]) -> list[tuple[str, str]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import ssl
 import weakref
 from pathlib import Path
@@ -56,6 +57,21 @@ class Api:
         items: list[Json] = self._object("GET", kind.path(namespace))["items"]
         return items
 
+    def history(self, kind: Kind, earlier: Json) -> list[Json]:
+        """Return every version of a cluster-scoped object, from a recent one to the current one."""
+        name = earlier["metadata"]["name"]
+        versions, current = [earlier], revision(self.get(kind, name))
+        while (latest := revision(versions[-1])) < current:
+            query = f"watch=true&resourceVersion={latest}&fieldSelector=metadata.name={name}"
+            with self._client.stream("GET", f"{kind.path(None)}?{query}") as response:
+                for event in map(json.loads, response.raise_for_status().iter_lines()):
+                    if event["type"] == "ERROR":
+                        raise ApiError(event["object"]["code"], event["object"]["message"])
+                    versions.append(event["object"])
+                    if revision(versions[-1]) >= current:
+                        break
+        return versions
+
     def create(self, manifest: Json, namespace: str | None = None) -> Json:
         """Create an object. Raises ApiError if the API server rejects it."""
         kind = KINDS[manifest["kind"]]
@@ -93,6 +109,11 @@ class Api:
     def _object(self, method: str, path: str, body: Json | None = None) -> Json:
         result: Json = self.request(method, path, body).json()
         return result
+
+
+def revision(item: Json) -> int:
+    """Return an object's resourceVersion. With one etcd, it orders the writes to all objects."""
+    return int(item["metadata"]["resourceVersion"])
 
 
 def _error_message(response: httpx.Response) -> str:

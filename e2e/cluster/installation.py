@@ -19,8 +19,9 @@ from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.node import Node
 from e2e.cluster.services import ready_pod
+from e2e.cluster.users import SIDECAR_RULES
 from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import POD, SERVICE, Json
+from e2e.objects.kinds import CLUSTER_ROLE, POD, SERVICE, Json
 from tools.bootstrap import ROOT
 
 DRIVER_NAME = "mock.csi.example.com"
@@ -160,6 +161,8 @@ class Installation:
                     {"name": "csi-attacher", "env": [direct]},
                 )
             )
+            role = CLUSTER_ROLE.manifest("any", rules=SIDECAR_RULES["csi-attacher"])
+            patches.append(_patch(role, name="mockdriver-node-info-sidecar"))
         kustomization: Json = {
             "resources": [f"{deploy}/{self._base}"],
             "components": [f"{deploy}/components/{name}" for name in components],
@@ -181,8 +184,8 @@ def _components_of(directory: str) -> list[str]:
     return [Path(path).name for path in yaml.safe_load(text).get("components", ())]
 
 
-def _patch(manifest: Json) -> Json:
-    return {"target": {"kind": manifest["kind"]}, "patch": json.dumps(manifest)}
+def _patch(manifest: Json, **target: str) -> Json:
+    return {"target": {"kind": manifest["kind"], **target}, "patch": json.dumps(manifest)}
 
 
 def _patch_containers(kind: str, *containers: Json) -> Json:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from e2e.cluster.api import Api
-from e2e.cluster.waiting import wait_until
+from e2e.cluster.waiting import wait_for_value, wait_until
 from e2e.objects.events import event_lines
 from e2e.objects.kinds import (
     ATTACHMENT,
@@ -171,6 +171,20 @@ class Namespace:
         """Return one line per Event in the namespace, oldest first, for failure reports."""
         return event_lines(self.api.all(EVENT, self.name))
 
+    def nodes(self) -> list[Json]:
+        """Return this test's Nodes."""
+        return [
+            item
+            for item in self.api.all(NODE)
+            if item["metadata"].get("labels", {}).get(ENVIRONMENT_LABEL) == self.name
+        ]
+
+    def csinode_events(self, node: str) -> list[Json]:
+        """Return the Events of a CSINode, from any namespace and either Events API."""
+        query = f"fieldSelector=involvedObject.kind=CSINode,involvedObject.name={node}"
+        events: list[Json] = self.api.request("GET", f"{EVENT.path(None)}?{query}").json()["items"]
+        return events
+
     def clean_up(self) -> None:
         """Force-delete the test's objects. Stop the kubelets, sidecars and driver first."""
         for kind in (POD, CLAIM):
@@ -184,19 +198,18 @@ class Namespace:
         for item in self.api.all(STORAGE_CLASS):
             if item["provisioner"] == self.driver:
                 self.api.delete(STORAGE_CLASS, item["metadata"]["name"])
-        for item in self.api.all(NODE):
-            if item["metadata"].get("labels", {}).get(ENVIRONMENT_LABEL) == self.name:
-                self.api.delete(CSI_NODE, item["metadata"]["name"])
-                self.api.delete(NODE, item["metadata"]["name"], force=True)
+        for item in self.nodes():
+            self.api.delete(CSI_NODE, item["metadata"]["name"])
+            self.api.delete(NODE, item["metadata"]["name"], force=True)
         self.api.delete(CSI_DRIVER, self.driver)
         self.api.delete(NAMESPACE, self.name)
 
     def _wait_for_status(self, disk: str, matches: Callable[[Json], object], state: str) -> Json:
-        def poll() -> Json | None:
-            attachment = self.attachment_of(disk)
-            return attachment if attachment and matches(attachment["status"]) else None
-
-        return wait_until(poll, f"the VolumeAttachment of {disk} {state}")
+        return wait_for_value(
+            lambda: self.attachment_of(disk) or {},
+            lambda attachment: matches(attachment.get("status", {})),
+            f"the VolumeAttachment of {disk} {state}",
+        )
 
     def _namespace_for(self, kind: Kind) -> str | None:
         return self.name if kind.namespaced else None

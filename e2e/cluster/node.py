@@ -10,7 +10,7 @@ from e2e.cluster import users
 from e2e.cluster.api import Api
 from e2e.cluster.processes import Process, Processes
 from e2e.cluster.programs import Programs, gate_flags
-from e2e.cluster.waiting import wait_until
+from e2e.cluster.waiting import wait_for_value, wait_until
 from e2e.objects.kinds import CSI_NODE, NODE, Json
 
 
@@ -96,8 +96,9 @@ class Node:
         return self._entry("driverRegistrations", driver)
 
     def wait_for_count(self, driver: str, count: int) -> None:
-        wait_until(
-            lambda: self.allocatable_count(driver) == count,
+        wait_for_value(
+            lambda: self.allocatable_count(driver),
+            lambda actual: actual == count,
             f"CSINode {self.name} has the allocatable count {count}",
         )
 

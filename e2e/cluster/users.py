@@ -95,16 +95,15 @@ _ALL = "get list watch create update patch delete"
 
 SIDECAR_RULES: dict[str, list[Json]] = {
     NODE_INFO_SIDECAR: yaml.safe_load(_NODE_INFO_ROLE.read_bytes())["rules"],
+    # KEP-6011 leaves the verbs and the Events API open, so this role allows every choice.
     "csi-attacher": [
-        _rule("", "persistentvolumes", "get list watch patch"),
-        _rule("storage.k8s.io", "csinodes", "get list watch patch"),
-        _rule("storage.k8s.io", "volumeattachments", "get list watch patch"),
-        _rule("storage.k8s.io", "volumeattachments/status", "patch"),
-        # An attacher that implements KEP-6011 needs the next three rules, and the `patch` verb on
-        # CSINodes above.
-        _rule("", "nodes", "get list watch patch"),
-        _rule("", "events", "create patch"),
-        _rule("storage.k8s.io", "csidrivers", "list watch"),
+        _rule("", "nodes persistentvolumes", "get list watch update patch"),
+        _rule("storage.k8s.io", "csinodes volumeattachments", "get list watch update patch"),
+        _rule("storage.k8s.io", "volumeattachments/status", "update patch"),
+        _rule("storage.k8s.io", "csidrivers"),
+        _rule("", "nodes/status", "patch"),  # The kubelet's own code patches labels through this.
+        _rule("", "events", "get list watch create update patch"),
+        _rule("events.k8s.io", "events", "get list watch create update patch"),
     ],
     "csi-provisioner": [
         _rule("", "persistentvolumes", "get list watch create patch delete"),
@@ -146,7 +145,18 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         ),
     ],
 }
-"""The minimal RBAC rules of each sidecar, for a single replica without leader election."""
+"""The RBAC rules of each sidecar, for a single replica without leader election."""
+
+
+def without_verbs(rules: list[Json], resource: str, *verbs: str) -> list[Json]:
+    """Return rules that do not allow these verbs on a resource or its subresources."""
+    remaining = []
+    for rule in rules:
+        for name in rule["resources"]:
+            denied = verbs if name.partition("/")[0] == resource else ()
+            if allowed := [verb for verb in rule["verbs"] if verb not in denied]:
+                remaining.append(rule | {"resources": [name], "verbs": allowed})
+    return remaining
 
 
 def sidecar_role(name: str, rules: list[Json]) -> list[Json]:

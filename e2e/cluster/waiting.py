@@ -34,3 +34,20 @@ def wait_until(
         time.sleep(interval)
         interval = min(1.1 * interval, _MAX_POLL_SECONDS)
     return result
+
+
+def wait_for_value(
+    read: Callable[[], _Result], accept: Callable[[_Result], object], description: str
+) -> _Result:
+    """Return the first value that is accepted. Raises WaitTimeout with the last value."""
+    latest: list[_Result] = []
+
+    def poll() -> object:
+        latest[:] = [read()]
+        return accept(latest[0])
+
+    try:
+        wait_until(poll, description)
+    except WaitTimeout as error:
+        raise WaitTimeout(f"{error}; last value: {latest[0]!r}") from None
+    return latest[0]

@@ -1,19 +1,8 @@
 import pytest
 
 from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import EVENT
+from e2e.kep_6011.attacher.harness import SCENARIO
 from e2e.objects.volumes import csi_driver
-
-SCENARIO = """
-scenario: two-zones
-about: Each instance reports 4 slots and has a boot disk, so the allocatable count is 3.
-cloud:
-  instance_types: {t: {slots: 4}}
-  instances:
-    - {id: i-1, type: t, zone: a, boot_disk: boot-1}
-    - {id: i-2, type: t, zone: b, boot_disk: boot-2}
-  disks: [{id: vol-1, zone: a}, {id: vol-2, zone: a}]
-"""
 
 
 class Setup:
@@ -70,23 +59,6 @@ class Setup:
         """Fill the three free slots of instance i-1 out of band."""
         for number in range(3):
             self.cloud.attach("i-1", f"manual-{number}")
-
-    def wait_for_event(self, node, *reasons, containing=""):
-        def matching():
-            return [
-                event
-                for event in self.environment.namespace.api.all(EVENT, "default")
-                if event["involvedObject"]["kind"] == "CSINode"
-                and event["involvedObject"]["name"] == node.name
-                and event["reason"] in reasons
-                and containing in event["message"]
-            ]
-
-        return wait_until(matching, f"an Event {reasons} that contains {containing!r}")[0]
-
-    def wait_for_warning(self, node, containing=""):
-        event = self.wait_for_event(node, "CSINodeInfoUpdateFailed", containing=containing)
-        assert event["type"] == "Warning"
 
 
 @pytest.fixture

@@ -10,13 +10,26 @@ from urllib.request import urlopen
 
 import pytest
 
-from e2e.cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES
+from e2e.cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES, without_verbs
+from e2e.cluster.waiting import wait_for_value
 from e2e.objects.kinds import CLUSTER_ROLE, CSI_DRIVER
 from e2e.objects.volumes import csi_driver
 from mockdriver.sidecar.informer import Informer
 from mockdriver.sidecar.kubernetes import CSI_DRIVERS, connect
 
 RULES = SIDECAR_RULES[NODE_INFO_SIDECAR]
+
+
+def wait_for_warning(environment, node, containing=""):
+    def matches(event):
+        kind = (event["type"], event["reason"])
+        return kind == ("Warning", "CSINodeInfoUpdateFailed") and containing in event["message"]
+
+    wait_for_value(
+        lambda: environment.namespace.csinode_events(node.name),
+        lambda events: any(map(matches, events)),
+        f"a warning that contains {containing!r}",
+    )
 
 
 @pytest.fixture
@@ -34,11 +47,7 @@ def environment(cluster):
 def test_sidecar_reports_missing_permission_and_writes_no_volume_limit(
     kep, environment, cluster, resource, verb
 ):
-    rules = [
-        rule
-        | {"verbs": [v for v in rule["verbs"] if v != verb or resource not in rule["resources"]]}
-        for rule in RULES
-    ]
+    rules = without_verbs(RULES, resource, verb)
     kubeconfig = cluster.create_account(environment.name, rules)
     environment.start_node_info(
         [f"--kubeconfig={kubeconfig}", "--timeout=1s", "--retry-interval-max=1s"]
@@ -46,7 +55,7 @@ def test_sidecar_reports_missing_permission_and_writes_no_volume_limit(
 
     node = kep.pending_node()
 
-    kep.wait_for_warning(node, f'cannot {verb} resource "{resource}"')
+    wait_for_warning(environment, node, f'cannot {verb} resource "{resource}"')
     assert node.registered(kep.name) is None
     cluster.api.patch(CLUSTER_ROLE, environment.name, {"rules": RULES})
     node.wait_for_count(kep.name, 3)
@@ -57,7 +66,7 @@ def test_rotated_token_is_reloaded(kep, environment, cluster):
     sidecar = environment.start_node_info([f"--kubeconfig={kubeconfig}", "--retry-interval-max=1s"])
     with kep.faults.add("ControllerGetNodeInfo", code="UNAVAILABLE"):
         node = kep.pending_node()
-        kep.wait_for_warning(node)
+        wait_for_warning(environment, node)
         cluster.kubectl("--namespace=kube-system", "delete", "serviceaccount", environment.name)
         sidecar.process.wait_for_log("Unauthorized")
 
@@ -103,10 +112,12 @@ def test_sidecar_reports_invalid_node_info_and_writes_no_volume_limit(kep, envir
     for reply, message in (
         ({"max_volumes_per_node": -1}, "max_volumes_per_node -1"),
         ({"published_volumes": [{}]}, "empty volume_id"),
+        ({"accessible_topology": {"segments": {"zone": "not a label"}}}, "not a label"),
+        ({"accessible_topology": {"segments": {"kubernetes.io/os": "other"}}}, "collision"),
     ):
         with kep.faults.add("ControllerGetNodeInfo", reply=reply):
             sidecar = environment.start_node_info()
-            kep.wait_for_warning(node, message)
+            wait_for_warning(environment, node, message)
             assert sidecar.stop() == 0
         assert node.registered(kep.name) is None
 
