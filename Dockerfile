@@ -19,7 +19,7 @@ COPY . .
 RUN /opt/build/bin/python -m hatchling build --target wheel --directory /opt/wheel
 RUN /opt/build/bin/python -m pip --python /opt/mockdriver install --no-cache-dir --no-index --no-deps --find-links /opt/wheel mockdriver
 
-FROM $BASE
+FROM $BASE AS driver
 # `--node-mounts bind` uses these to format ext4 and xfs volumes.
 RUN apt-get update && apt-get install --yes --no-install-recommends e2fsprogs xfsprogs && rm -r /var/lib/apt/lists
 COPY --from=build /opt/mockdriver /opt/mockdriver
@@ -31,3 +31,13 @@ VOLUME /run/mockdriver
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["mockdriver"]
 CMD ["serve"]
+
+# `--target csimock` replaces hostpathplugin in Kubernetes' csimock tests, whose directories only
+# root can write to.
+FROM driver AS csimock
+USER 0:0
+ENTRYPOINT ["mockdriver", "csimock"]
+CMD []
+
+# The last stage is the default target.
+FROM driver
