@@ -38,6 +38,7 @@ COMMANDS = {
     "node-info-sidecar": _Entry(
         "node_info_sidecar", "Complete KEP-6011 node registrations for any CSI driver."
     ),
+    "csimock": _Entry("csimock", "Stand in for hostpathplugin in Kubernetes' csimock tests."),
     "conformance": _Entry("conformance", "Check any CSI driver against KEP-6011."),
     "play": _Entry("play", "Run the stories in scenario files."),
     "explore": _Entry("explore", "Rerun a test with each kind of fault at each CSI call."),

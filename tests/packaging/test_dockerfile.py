@@ -20,10 +20,11 @@ from tests.packaging.tree import ROOT
 
 
 def test_final_stage_runs_as_non_root_without_pip() -> None:
-    build, final = stages()
+    build, final, _, default = stages()
+    assert [instruction.text for instruction in default] == ["driver"]
     assert "\nARG BASE=python:3." in DOCKERFILE.read_text(encoding="utf-8")
     assert arguments_of(build, "FROM") == ["$BASE AS build"]
-    assert arguments_of(final, "FROM") == ["$BASE"]
+    assert arguments_of(final, "FROM") == ["$BASE AS driver"]
     assert " pip " not in " ".join(arguments_of(final, "RUN"))
     assert all(int(id) > 0 for id in arguments_of(final, "USER")[0].split(":")), "not root"
     (directory,) = arguments_of(final, "VOLUME")
@@ -58,7 +59,7 @@ def test_image_contains_no_build_tools(image: Path) -> None:
 
 @pytest.mark.packaging
 def test_container_command_serves_and_stops_on_sigterm(image: Path, tmp_path: Path) -> None:
-    final = stages()[-1]
+    final = stages()[1]
     command = [
         *json.loads(arguments_of(final, "ENTRYPOINT")[0]),
         *json.loads(arguments_of(final, "CMD")[0]),
