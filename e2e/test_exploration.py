@@ -7,7 +7,6 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable
 from dataclasses import replace
@@ -24,6 +23,7 @@ from e2e.explore.kubernetes_session import supervise
 from e2e.explore.kubernetes_setup import prepare
 from e2e.explore.patience import PATIENCE_VARIABLE
 from e2e.explore.reproduction import reproduce_option
+from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from e2e.objects.kinds import CLAIM, Json
 from e2e.objects.volumes import claim_of_class
 from tools.bootstrap import ROOT
@@ -236,9 +236,7 @@ def test_kubelet_that_restarts_before_the_registration_is_no_stall(explore: Expl
 def test_own_attacher_is_explored_in_place_of_the_node_info_sidecar(
     cluster: Cluster, tmp_path: Path
 ) -> None:
-    attacher = tmp_path / "my-attacher"
-    attacher.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m e2e.combined_attacher "$@"\n')
-    attacher.chmod(0o755)
+    attacher = Mutation().write_attacher(tmp_path).rename(tmp_path / "my-attacher")
     faults = [f"ControllerGetNodeInfo:1:{kind}-after" for kind in ("kill-caller", "replace-node")]
     options = [*(f"--only={fault}" for fault in faults), "-ojson"]
 
@@ -249,6 +247,24 @@ def test_own_attacher_is_explored_in_place_of_the_node_info_sidecar(
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
     assert exits_in(log.read_text()) == [Exit("csi-attacher", -signal.SIGKILL)]
+
+
+@pytest.mark.parametrize(
+    ("bug", "option", "problem"),
+    [
+        ("subtracts-own-volumes", "--max-runs=0", "has the limit 63, not 64"),
+        ("never-retries", "--only=ControllerGetNodeInfo:1:refused", "stuck/CSINode"),
+    ],
+)
+def test_bug_of_an_attacher_is_reported(cluster, tmp_path, monkeypatch, bug, option, problem):
+    monkeypatch.setenv("MOCKDRIVER_E2E_PATIENCE_SECONDS", "5")
+    programs = replace(cluster.programs, attacher=MUTATIONS[bug].write_attacher(tmp_path))
+
+    with cluster.driver_environment(programs=programs) as own:
+        code, report = explorer(cluster, own, tmp_path)("register", option)
+
+    assert code == 1, report
+    assert problem in report
 
 
 def test_reproduce_command_passes_its_options_through_make_unchanged(

@@ -22,6 +22,7 @@ from e2e.objects.kinds import (
 )
 from mockdriver.client import Call
 from mockdriver.control.v1.cloud_pb2 import Disk
+from mockdriver.control.v1.journal_pb2 import CallFilter
 
 _MUTABLE_TAG = "csi-mutable-parameter/"
 """The prefix of the disk tags in which the driver keeps mutable parameters."""
@@ -131,13 +132,32 @@ def compare_attachments(
 
 
 def _limit_differences(run: CurrentRun) -> Iterator[Difference]:
-    """Check each node's limit. It may or may not count the attachments that earlier runs leaked."""
     for instance, node in run.nodes.items():
         if entry := run.registration(node):
-            info = run.control.cloud.GetNodeInfo(node_id=instance)
-            count, highest = entry.get("allocatable", {}).get("count"), info.max_volumes_per_node
-            if count not in range(highest - len(info.published_volumes), highest + 1):
-                yield Difference("limit", f"{node} has the limit {count}, not {highest}")
+            count, counts = entry.get("allocatable", {}).get("count"), _right_counts(run, instance)
+            if count not in counts:
+                expected = " or ".join(map(str, counts))
+                yield Difference("limit", f"{node} has the limit {count}, not {expected}")
+
+
+def _right_counts(run: CurrentRun, instance: str) -> range:
+    """Return the reported limit less the non-CSI volumes in the node's latest lookup.
+
+    That is one value, unless the lookup listed a volume that has since been detached or leaked.
+    Such a volume may or may not have had a VolumeAttachment at the time.
+    """
+    cloud = run.control.cloud
+    lookups = CallFilter(rpc="ControllerGetNodeInfo", node_id=instance, code="OK")
+    listed = {
+        volume["volume_id"]
+        for call in run.control.journal.ListCalls(filter=lookups, limit=1).calls
+        for volume in Call(call).response.get("published_volumes", ())
+    }
+    attachments = cloud.GetInstance(id=instance).attachments
+    non_csi = listed & {item.disk for item in attachments if item.out_of_band}
+    uncertain = [id for id in listed - non_csi if not run.has_attachment(id, instance)]
+    highest = cloud.GetNodeInfo(node_id=instance).max_volumes_per_node - len(non_csi)
+    return range(max(0, highest - len(uncertain)), max(0, highest) + 1)
 
 
 def _capacity_differences(run: CurrentRun) -> Iterator[Difference]:

@@ -12,6 +12,7 @@ from itertools import dropwhile, takewhile
 from pathlib import Path
 
 from e2e.cluster.api import Api
+from e2e.explore.explorations import RESIDENT
 from e2e.explore.patience import Patience
 from e2e.explore.run_record import run_record
 from e2e.objects.kinds import (
@@ -30,6 +31,7 @@ from e2e.objects.kinds import (
     Json,
     Kind,
 )
+from e2e.objects.volumes import attachment_name
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1.journal_pb2 import CallFilter
 from mockdriver.explore.rpcs import RPCS
@@ -93,8 +95,18 @@ class CurrentRun:
         return [
             {"kind": kind.name, **item}
             for item in self.api.all(kind, self.namespace)
-            if kind.namespaced or _driver_of(item) == self.driver
+            if kind.namespaced or (_driver_of(item) == self.driver and not _is_resident(item))
         ]
+
+    def has_attachment(self, disk: str, instance: str) -> bool:
+        name = attachment_name(disk, self.driver, self.nodes[instance])
+        return self.api.find(ATTACHMENT, name) is not None
+
+    def is_pending(self, node: str) -> bool:
+        """Return whether a node's registration is waiting for a lookup."""
+        spec = (self.api.find(CSI_NODE, node) or {}).get("spec", {})
+        inputs = [entry["name"] for entry in spec.get("driverRegistrations") or []]
+        return self.driver in inputs and self.registration(node) is None
 
     def registration(self, node: str) -> Json | None:
         """Return the driver's entry in a node's CSINode, if it has one."""
@@ -120,6 +132,12 @@ def _state(item: Json) -> Hashable:
         *(metadata["uid"], "deletionTimestamp" in metadata, *metadata.get("finalizers", ())),
         *(status.get(field) for field in ("phase", "readyToUse", "attached")),
     )
+
+
+def _is_resident(item: Json) -> bool:
+    """Return whether an object belongs to the volume that outlives all runs."""
+    source = item.get("spec", {}).get("source", {})
+    return str(source.get("persistentVolumeName", item["metadata"]["name"])).startswith(RESIDENT)
 
 
 def _driver_of(item: Json) -> object:

@@ -62,11 +62,16 @@ class Exploration(NamedTuple):
     """The families that include this workload if the user names none."""
     has_health: bool = False
     """Whether the workload offers the unusual responses of volume_health.py as faults."""
+    has_resident_volume: bool = False
+    """Whether the node has an attached CSI volume in all runs, which must not lower its limit."""
 
     @property
     def has_snapshots(self) -> bool:
         return "csi-snapshotter" in self.sidecars
 
+
+RESIDENT = "resident-"
+"""The prefix of a resident volume's disk ID and PersistentVolume name."""
 
 SCENARIO = """
 scenario: explore
@@ -105,7 +110,7 @@ DEFAULT_EXPLORATIONS: Mapping[str, Exploration] = {
     "snapshot": Exploration(["*Snapshot"], _SNAPSHOTTER),
     "restore": Exploration(["CreateVolume"], _SNAPSHOTTER),
     "clone": Exploration(["CreateVolume", "DeleteVolume"]),
-    "register": Exploration(_LOOKUPS, node_actions=_RECREATE),
+    "register": Exploration(_LOOKUPS, node_actions=_RECREATE, has_resident_volume=True),
 }
 """The workloads that run if the user names none."""
 
@@ -203,6 +208,7 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         driver_spec={"nodeAllocatableUpdatePeriodSeconds": 10},  # The API's minimum.
         node_actions=_RECREATE,
         patience_seconds=40,
+        has_resident_volume=True,
     ),
     "full": Exploration(
         _LOOKUPS,
@@ -214,6 +220,7 @@ EXPLORATIONS: Mapping[str, Exploration] = {
         kubelet_settings=_DEFAULT_TIMING,
         patience_seconds=30,
         max_calls=3,  # Each retry of the attach causes another lookup.
+        has_resident_volume=True,
         node_actions=_RECREATE,
     ),
 }

@@ -5,9 +5,12 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+import yaml
+
 from e2e.cluster import snapshots
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.published_volumes import create_published_volumes
 from e2e.cluster.reserved_port import LOOPBACK
 from e2e.cluster.waiting import wait_until
 from e2e.explore import (
@@ -19,7 +22,7 @@ from e2e.explore import (
     kubernetes_workloads,
     settling,
 )
-from e2e.explore.explorations import EXPLORATIONS, SCENARIO, Exploration, Faults
+from e2e.explore.explorations import EXPLORATIONS, RESIDENT, SCENARIO, Exploration, Faults
 from e2e.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
 from e2e.objects.volumes import csi_driver, storage_class
 from tools import go_programs
@@ -67,8 +70,12 @@ def prepare(
         environment.real.kubelet_settings = exploration.kubelet_settings
         environment.start_real_nodes(exploration.nodes)
     scenario = environment.directory / "scenario.yaml"
-    scenario.write_text(SCENARIO, encoding="utf-8")
+    scenario.write_text(_scenario(environment, exploration), encoding="utf-8")
     environment.start_driver(scenario, exploration.driver_flags, node_info=False, registered=False)
+    nodes = {instance: environment.node_name(instance) for instance in exploration.nodes}
+    create_published_volumes(
+        cluster.api, environment.driver.control, environment.driver_name, nodes
+    )
     if faults is Faults.ACTIONS:
         _start_relay(environment)
     _start_sidecars(cluster, environment, exploration, faults)
@@ -82,6 +89,14 @@ def prepare(
 
 def fork_socket(environment: DriverEnvironment) -> Path:
     return environment.directory / "fork.sock"
+
+
+def _scenario(environment: DriverEnvironment, exploration: Exploration) -> str:
+    scenario = yaml.safe_load(SCENARIO)
+    for instance in scenario["cloud"]["instances"]:
+        if exploration.has_resident_volume and instance["id"] == exploration.nodes[0]:
+            instance["published"] = [RESIDENT + environment.name]
+    return yaml.safe_dump(scenario)
 
 
 def _create_classes(environment: DriverEnvironment, exploration: Exploration) -> None:

@@ -46,18 +46,27 @@ def refresh(objects: Objects) -> None:
     """Add or remove a network interface, and wait until the periodic refresh changes the limit."""
     ((instance, node),) = objects.run.nodes.items()
     cloud = objects.run.control.cloud
+    before = objects.run.limit(node)
     if len(cloud.GetInstance(id=instance).network_interfaces) > 1:
         cloud.RemoveNetworkInterface(instance=instance)
     else:
         cloud.AddNetworkInterface(instance=instance)
     limit = cloud.GetNodeInfo(node_id=instance).max_volumes_per_node
-    objects.wait_for_step(CSI_NODE, node, "is refreshed", lambda: objects.run.limit(node) == limit)
+
+    def is_refreshed() -> bool:
+        # A wrong limit ends the wait too, and is then a mismatch.
+        count = objects.run.limit(node)
+        has_lookup = any(call.code == "OK" for call in objects.run.calls())
+        return has_lookup and (count == limit or count not in (before, None))
+
+    objects.wait_for_step(CSI_NODE, node, "is refreshed", is_refreshed)
 
 
 def full(objects: Objects) -> None:
-    """Fill a node out of band, and wait until a pod's failed attach sets the limit to 0."""
+    """Fill a node out of band, and wait until a pod's failed attach leaves no free slot."""
     ((instance, node),) = objects.run.nodes.items()
     register(objects)  # This also replaces the limit of the previous run.
     objects.enter_context(filled_node(objects.run.control, instance, fresh_name()))
     objects.pod([objects.claim()])
-    objects.wait_for_step(CSI_NODE, node, "is full", lambda: objects.run.limit(node) == 0)
+    # The resident volume keeps one slot. A limit of 0 ends the wait too, and is then a mismatch.
+    objects.wait_for_step(CSI_NODE, node, "is full", lambda: objects.run.limit(node) in (0, 1))

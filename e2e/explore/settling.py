@@ -123,7 +123,8 @@ def _force_delete(run: CurrentRun, objects: Sequence[Json]) -> Sequence[Json]:
 def _restore_node(run: CurrentRun, instance: str) -> None:
     """Wait until the driver is registered on a node. If it never is, restart the kubelet.
 
-    A kubelet also needs a restart to recreate a Node that an action has deleted.
+    A kubelet also needs a restart to recreate a Node that an action has deleted. If the node
+    is waiting for a lookup, the sidecars restart too, because the attacher may have given up.
     """
     node = run.nodes[instance]
     with run_record() as record:
@@ -142,7 +143,10 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
         run.patience.wait_until(is_registered, description)
     except WaitTimeout as error:
         report_problem("stuck/CSINode", str(error))
+        sidecars = components.restarted_sidecars() if run.is_pending(node) else {}
         with run_record() as record:
+            for name, process in sidecars.items():
+                components.kill(name, process, record)
             components.kill_kubelet(instance, record)
         wait_until(is_registered, description)
 

@@ -40,9 +40,12 @@ def persistent_volume(
 
 def volume_attachment(volume: str, *, driver: str, disk: str, node: str) -> Json:
     """Return a VolumeAttachment with the name that the attach/detach controller would use."""
-    digest = hashlib.sha256(f"{disk}{driver}{node}".encode()).hexdigest()
     spec = {"attacher": driver, "nodeName": node, "source": {"persistentVolumeName": volume}}
-    return ATTACHMENT.manifest(f"csi-{digest}", spec=spec)
+    return ATTACHMENT.manifest(attachment_name(disk, driver, node), spec=spec)
+
+
+def attachment_name(disk: str, driver: str, node: str) -> str:
+    return "csi-" + hashlib.sha256(f"{disk}{driver}{node}".encode()).hexdigest()
 
 
 def claim_of_volume(name: str, volume: str) -> Json:
