@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import os
+import sys
 import tempfile
 from pathlib import Path
 from typing import NamedTuple
@@ -11,8 +12,8 @@ from urllib.parse import quote, urlsplit
 
 DEFAULT_ENDPOINT = "unix:///tmp/mockdriver.sock"
 
-MAX_PATH_BYTES = 107
-"""The size of sockaddr_un.sun_path on Linux, minus the terminating null byte."""
+MAX_PATH_BYTES = 107 if sys.platform == "linux" else 103
+"""The size of sockaddr_un.sun_path, minus the terminating null byte."""
 
 
 class EndpointError(ValueError):

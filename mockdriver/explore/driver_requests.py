@@ -112,9 +112,10 @@ class DriverRequests(ExitStack):
 def _starting_directory(connection: socket.socket) -> Path | None:
     """Return the PWD with which the peer started. `go test` sets it to the package's directory.
 
-    The working directory would not do, because a test can change it.
+    The working directory would not do, because a test can change it. Without Linux's /proc, the
+    result is None, and each run repeats the whole `go test` command.
     """
-    with suppress(OSError):
+    with suppress(OSError, AttributeError):  # macOS has no SO_PEERCRED.
         credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _UCRED.size)
         pid, _user, _group = _UCRED.unpack(credentials)
         for variable in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):

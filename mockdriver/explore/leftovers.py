@@ -21,6 +21,7 @@ from mockdriver.runtime import WallRuntime
 GRACE_SECONDS = 2.0
 """How long processes have between SIGTERM and SIGKILL."""
 
+_PROC = Path("/proc")
 _POLL_SECONDS = 0.01
 _REMOVAL_ATTEMPTS = 3
 
@@ -86,15 +87,41 @@ def _signal(session: int, number: int) -> bool:
 
 
 def _members(session: int) -> list[int]:
-    """Return the processes of a session, except zombies."""
+    """Return the processes of a session, except zombies.
+
+    A chroot without /proc cannot list processes. The result is then the leader's process group, as
+    the negative ID that kill(2) accepts.
+    """
+    with suppress(OSError, subprocess.CalledProcessError):
+        has_proc = (_PROC / str(os.getpid()) / "stat").exists()
+        return _members_from_proc(session) if has_proc else _members_from_ps(session)
+    try:
+        os.killpg(session, 0)
+    except OSError:
+        return []
+    return [-session]
+
+
+def _members_from_proc(session: int) -> list[int]:
     members = []
-    for pid in (int(name) for name in os.listdir("/proc") if name.isdecimal()):  # noqa: PTH208 - a Path for each process is slow
+    for pid in (int(name) for name in os.listdir(_PROC) if name.isdecimal()):  # noqa: PTH208 - a Path for each process is slow
         with suppress(OSError):  # The process has exited.
             if os.getsid(pid) == session:
                 # The state follows the program's name, which is in parentheses.
-                after_name = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2]
+                after_name = (_PROC / str(pid) / "stat").read_bytes().rpartition(b") ")[2]
                 if not after_name.startswith(b"Z"):
                     members.append(pid)
+    return members
+
+
+def _members_from_ps(session: int) -> list[int]:
+    command = ["ps", "-A", "-o", "pid=", "-o", "stat="]
+    table = subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True)  # noqa: S603
+    members = []
+    for pid, state in map(str.split, table.splitlines()):
+        with suppress(OSError):  # The process has exited.
+            if os.getsid(int(pid)) == session and not state.startswith("Z"):
+                members.append(int(pid))
     return members
 
 

@@ -37,6 +37,16 @@ _MAX_GROUP = 2**32 - 2
 
 _NO_MARK_ERRORS = {errno.ENODATA, errno.ENOTSUP, getattr(errno, "ENOATTR", errno.ENODATA)}
 
+_SYSTEM_LINKS = {
+    f"{path}/": f"{os.path.realpath(path)}/"
+    for path in map(Path, (os.environ.get("TMPDIR", ""), "/tmp", "/var"))  # noqa: S108
+    if path.is_absolute() and os.path.realpath(path) != str(path)
+}
+"""The real paths of the temporary directories. On macOS, /tmp and /var are symbolic links.
+
+They are resolved once, so a link that appears while the driver runs is not followed.
+"""
+
 
 class DirectoryTargets(Targets):
     """Publishes a volume as a directory, or as a regular file for block access."""
@@ -134,6 +144,9 @@ class DirectoryTargets(Targets):
 def real_path(target: Target) -> str:
     """Return the target's path, with links in its parent directories resolved if allowed."""
     if not target.follow_symlinks:
+        for link, real in _SYSTEM_LINKS.items():
+            if target.path.startswith(link):
+                return real + target.path.removeprefix(link)
         return target.path
     path = Path(target.path)
     return str(Path(os.path.realpath(path.parent), path.name))

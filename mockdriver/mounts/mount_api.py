@@ -168,16 +168,23 @@ def mount_at(directory: int, name: bytes) -> str | None:
 
 
 def locate_in_file_system(directory: Path) -> tuple[str, Path]:
-    """Return a directory's device and its path in that file system, as mountinfo shows them."""
+    """Return a directory's device and its path in that file system, as mountinfo shows them.
+
+    Raises OSError if /proc does not show them. In a chroot, it omits the mount that holds the root.
+    """
     with closing(os.open(directory, PATH_ONLY)) as mount_point:
         id = _mount_of(mount_point)
-    mount = next(mount for mount in mounts() if mount.id == id)
+    mount = next((mount for mount in mounts() if mount.id == id), None)
+    if mount is None:
+        raise OSError(f"/proc/self/mountinfo omits the mount that holds {directory}")
     relative = directory.resolve().relative_to(mount.point)
     return mount.device, mount.root / relative
 
 
 def _mount_of(fd: int) -> str:
     fdinfo = Path(f"/proc/self/fdinfo/{fd}").read_text(encoding="ascii")
+    if "mnt_id:" not in fdinfo:
+        raise OSError("/proc/self/fdinfo shows no mount IDs")
     return fdinfo.partition("mnt_id:")[2].split()[0]
 
 

@@ -87,18 +87,25 @@ def _unmount(mount: mount_api.Mount) -> None:
 
 
 def _describe_use(directory: Path) -> str | None:
-    """Return which mount prevents the removal of a directory, or None."""
-    if not Path("/proc/self/mountinfo").exists():  # Only Linux has bind mode.
-        return None
+    """Return which mount prevents the removal of a directory, or None.
+
+    If /proc does not show the mounts, a directory with volumes raises OSError. Any other one is
+    left to `remove_directory`, which never deletes through a mount.
+    """
     directory = directory.resolve()
-    mounts = mount_api.mounts()
-    for mount in mounts:
-        if Path(mount.point).is_relative_to(directory):
-            return f"{mount.point} is still mounted; unmount it before you remove the directory"
-    if any(directory.glob(f"*/{claim_file.NAME}")):  # Only volumes are worth a scan of /proc.
-        mounts = mount_api.visible_mounts()
-    for mount in _stored_in(directory, mounts):
-        return f"one of its volumes is still mounted at {mount.point}"
+    has_volumes = any(directory.glob(f"*/{claim_file.NAME}"))
+    try:
+        mounts = mount_api.mounts()
+        for mount in mounts:
+            if Path(mount.point).is_relative_to(directory):
+                return f"{mount.point} is still mounted; unmount it before you remove the directory"
+        if has_volumes:  # Only volumes are worth a scan of /proc.
+            mounts = mount_api.visible_mounts()
+        for mount in _stored_in(directory, mounts):
+            return f"one of its volumes is still mounted at {mount.point}"
+    except OSError:
+        if has_volumes:
+            raise
     return None
 
 
@@ -120,6 +127,7 @@ def _remove(directory: Path) -> None:
     except PermissionError:  # A test can leave read-only directories, such as Go's module cache.
         directory.chmod(stat.S_IRWXU)
         for parent, children, _ in os.walk(directory):
+            children[:] = [name for name in children if not Path(parent, name).is_mount()]
             for child in (Path(parent, child) for child in children):
                 if not child.is_symlink():
                     child.chmod(stat.S_IRWXU)

@@ -46,7 +46,11 @@ class VolumesDirectory:
         directory = directory.absolute()
         self._lock = _claim(directory)
         self.path = directory
-        self.mounts = VolumeMounts(directory, node)
+        try:
+            self.mounts = VolumeMounts(directory, node)
+        except OSError as error:
+            os.close(self._lock)
+            raise CannotMount(f"bind mode requires /proc to show its mounts: {error}") from None
         for path in volume_directories(directory):
             if image := VolumeData(path).image:
                 file_systems.thaw(image)

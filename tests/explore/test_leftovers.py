@@ -50,6 +50,23 @@ def test_process_in_another_group_that_ignores_sigterm_is_killed(tmp_path, monke
     wait_until(lambda: has_ended(process), "the process is killed")
 
 
+@pytest.mark.parametrize("has_ps", [True, False])
+def test_background_process_is_ended_without_proc(tmp_path, monkeypatch, has_ps):
+    monkeypatch.setattr(leftovers, "GRACE_SECONDS", 0.1)
+    monkeypatch.setattr(leftovers, "_PROC", tmp_path / "no-proc")
+    # Only ps reveals a process in another group, such as the child of timeout(1).
+    script = f"{'timeout 600' * has_ps} sh -c 'echo $$ >pid; exec sleep 600' &"
+
+    with started(["sh", "-c", script], {}, tmp_path):
+        process = process_in(tmp_path / "pid")
+        monkeypatch.setenv("PATH", str(tmp_path))
+        if has_ps:
+            (tmp_path / "ps").write_text(f"#!/bin/sh\necho '  1 Ss'; echo '{process.pid} S+'")
+            (tmp_path / "ps").chmod(0o755)
+
+    wait_until(lambda: has_ended(process), "the process is killed")
+
+
 @pytest.mark.extended
 def test_killed_explore_leaves_no_process_or_directory(tmp_path):
     command = [*EXPLORE, "--", "sh", "-c", "echo $$ >pid; exec sleep 600"]
