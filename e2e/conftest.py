@@ -13,6 +13,7 @@ from e2e.cluster.signals import handle_termination_signals
 from e2e.fixtures import (
     attacher,
     cluster,
+    containers,
     driver,
     environment,
     namespace,
@@ -27,6 +28,7 @@ from e2e.running import start, work_directory
 __all__ = [
     "attacher",
     "cluster",
+    "containers",
     "driver",
     "environment",
     "namespace",

@@ -65,6 +65,13 @@ def run(pytestconfig: pytest.Config) -> Iterator[RunDirectory]:
 
 
 @pytest.fixture(scope="session")
+def containers() -> None:
+    """Skips the test unless this machine can run real nodes."""
+    if missing := unavailable_reason():
+        pytest.skip(f"no real node: {missing}")
+
+
+@pytest.fixture(scope="session")
 def cluster(run: RunDirectory) -> Iterator[Cluster]:
     """A control plane: etcd, API server, controllers, scheduler."""
     with running_cluster(run, Programs.from_environment()) as cluster:
@@ -88,9 +95,7 @@ def driver(environment: DriverEnvironment, request: pytest.FixtureRequest) -> Mo
         raise pytest.UsageError(f"{request.node.nodeid}: `driver` needs a mark `scenario`")
     real = request.node.get_closest_marker("real")
     if real is not None:
-        missing = unavailable_reason()
-        if missing is not None:
-            pytest.skip(f"no real node: {missing}")
+        request.getfixturevalue("containers")
         environment.start_real_nodes(real.args)
     text, *flags = mark.args
     file = environment.directory / "scenario.yaml"

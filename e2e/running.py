@@ -22,7 +22,6 @@ from e2e.cluster.programs import PROGRAMS_VARIABLE
 from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bootstrap import CACHE, ROOT
 from tools.kubernetes_programs import BINARIES
-from tools.real_node import unavailable_reason
 
 ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hollownode"
 """Program names, in the order in which a run starts them."""
@@ -32,9 +31,7 @@ CONTAINERD = "containerd"
 
 TESTS = (sys.executable, "-m", "pytest", "-x", "e2e/test_attaching.py")
 
-
-_missing = unavailable_reason()
-needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real node: {_missing}")
+needs_containers = pytest.mark.usefixtures("containers")
 
 
 def cluster_command(*arguments: str) -> tuple[str, ...]:
@@ -124,7 +121,8 @@ class Run:
             *(
                 group
                 for name in self._directory_names
-                for group in Path("/sys/fs/cgroup").glob(f"*/{name}")
+                for pattern in (f"*/{name}", name)  # cgroup v1 and v2
+                for group in Path("/sys/fs/cgroup").glob(pattern)
             ),
             *(_loop_devices() - self._loop_devices_before),
             *([mounts] if prefix in mounts.read_text(encoding="utf-8") else []),

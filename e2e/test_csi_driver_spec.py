@@ -12,7 +12,6 @@ from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CAPACITY, CSI_DRIVER, POD
 from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
-from tools.real_node import unavailable_reason
 
 SCENARIO = """
 scenario: full-zone
@@ -32,9 +31,7 @@ JWT_PREFIX = "eyJhbGci"
 
 
 @pytest.fixture(scope="module")
-def shared(cluster):
-    if missing := unavailable_reason():
-        pytest.skip(f"no real node: {missing}")
+def shared(containers, cluster):
     with cluster.driver_environment() as environment:
         environment.namespace.create(
             csi_driver(

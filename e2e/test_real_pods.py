@@ -18,7 +18,6 @@ from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import POD, REPLICA_SET, Json
 from e2e.objects.pods import pod
 from e2e.objects.volumes import csi_driver
-from tools.real_node import unavailable_reason
 
 SCENARIO = """
 scenario: two-machines
@@ -157,11 +156,8 @@ def test_containers_survive_kubelet_and_containerd_restarts(
 
 
 @pytest.fixture(scope="session")
-def full_node(cluster: Cluster) -> Iterator[DriverEnvironment]:
+def full_node(containers: None, cluster: Cluster) -> Iterator[DriverEnvironment]:
     """Two real nodes, of which the first is full, and a ReplicaSet whose pod prefers it."""
-    missing = unavailable_reason()
-    if missing is not None:
-        pytest.skip(f"no real node: {missing}")
     with cluster.driver_environment() as environment:
         scenario = environment.directory / "scenario.yaml"
         scenario.write_text(FULL, encoding="utf-8")

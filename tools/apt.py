@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Sequence
 
 _NONINTERACTIVE = {"DEBIAN_FRONTEND": "noninteractive"}
@@ -15,8 +16,15 @@ def can_install() -> bool:
     return shutil.which("apt-get") is not None and os.geteuid() == 0
 
 
+def install_if_possible(packages: Sequence[str]) -> None:
+    """Install packages if this user can. The caller checks what is still missing."""
+    if packages and can_install():
+        install(packages)
+
+
 def install(packages: Sequence[str]) -> bool:
-    """Install packages, and return whether that succeeded."""
+    """Announce and install packages, and return whether that succeeded."""
+    print(f"apt: installing system packages: {' '.join(packages)}", file=sys.stderr, flush=True)
     command = ["install", "--yes", "--quiet", "--no-install-recommends"]
     command += ["--option=DPkg::Lock::Timeout=600", *packages]  # wait for a concurrent apt-get
     if _apt_get(command):

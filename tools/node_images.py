@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import platform
 import re
 import shutil
 import subprocess
@@ -21,11 +20,13 @@ from pathlib import Path
 from tools.bootstrap import CACHE, ROOT
 from tools.file_lock import file_lock
 from tools.kubernetes_programs import BINARIES, programs, sidecar_names
+from tools.real_node import DEBIAN_KEYRING
 
 IMAGES = CACHE / "kubernetes" / "images"
 UNPACKED = IMAGES / "containerd"
 """A containerd root directory that contains all images. Each node copies it."""
 
+DEBIAN_RELEASE = "bookworm"
 DEBIAN = "localhost/debian:e2e"
 """Debian with Python. Its default command sleeps, so it also serves as the pause image."""
 
@@ -65,9 +66,15 @@ RUN ln -s python3 /usr/bin/python
 CMD ["sleep", "infinity"]
 """
 
+# containerd must not read the host's settings. The disabled plugins would create host directories.
 _UNPACK = """\
 mount -t tmpfs tmpfs /run
-containerd --root="$1" --state=/run/containerd --address=/run/containerd.sock >/run/log 2>&1 &
+[ ! -d /etc/containerd ] || mount -t tmpfs tmpfs /etc/containerd
+cat >/run/containerd.toml <<END
+version = 2
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]
+END
+containerd --config=/run/containerd.toml --root="$1" --address=/run/containerd.sock >/run/log 2>&1 &
 images() { ctr --address=/run/containerd.sock --namespace=k8s.io images "$@"; }
 until images list --quiet; do kill -0 $! || { cat /run/log; exit 1; }; sleep 0.1; done 2>/run/errors
 for archive in "$2"/*.tar; do images import "$archive" || exit; done
@@ -95,12 +102,13 @@ def main(
     command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)],
     *,
     test_images: bool = True,
+    release_images: bool = False,
 ) -> None:
     """Build the images and import them into the containerd root directory UNPACKED.
 
     `command_of` takes a sidecar's name, and returns the path of its binary followed by its flags.
-    `test_images` adds the images of the upgrade tests and of the storage suite. The suite's images
-    need programs that are compiled from Kubernetes.
+    `test_images` adds the images of the storage suite, which need programs that are compiled from
+    Kubernetes. `release_images` adds those of the upgrade tests.
     """
     with file_lock("node-images"):
         started = time.monotonic()
@@ -115,6 +123,8 @@ def main(
                 built[image] = _build_sidecar(image, *command_of(program.name))
         if test_images:
             built |= _build_test_images()
+        if release_images:
+            built |= _build_release_images()
         _unpack(built, _suite_image_aliases() if test_images else {})
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
 
@@ -157,15 +167,14 @@ def extract_release(commit: str, directory: Path) -> bool:
 
 def _bootstrap_debian(archive: Path) -> None:
     """Create a tar archive of a minimal Debian root file system, unless it is up to date."""
-    release = platform.freedesktop_os_release().get("VERSION_CODENAME", "stable")
     options = [
         *("--variant=minbase", f"--include={','.join(_PACKAGES)}", "--dpkgopt=force-unsafe-io"),
         *(f"--dpkgopt=path-exclude={pattern}" for pattern in _EXCLUDED_PATHS),
-        release,
+        *(f"--keyring={DEBIAN_KEYRING}", DEBIAN_RELEASE),
     ]
     if _read_stamp(archive) == str(options):
         return
-    print(f"node_images: Debian {release} …", flush=True)
+    print(f"node_images: Debian {DEBIAN_RELEASE} …", flush=True)
     partial = archive.with_suffix(".unfinished")
     _run("mmdebstrap", "--format=tar", *options, str(partial))
     partial.rename(archive)
@@ -195,17 +204,21 @@ def _build(image: str, context: Path, file: str) -> str:
         dockerfile.flush()
         output = _buildah(
             *("build", "--quiet", "--layers", "--isolation=chroot", f"--build-arg=BASE={DEBIAN}"),
-            *(f"--tag={image}", f"--file={dockerfile.name}", str(context)),
+            *("--pull-never", f"--tag={image}", f"--file={dockerfile.name}", str(context)),
         )
     return output.split()[-1]
 
 
 def _build_test_images() -> dict[str, str]:
-    """Build the images of the storage suite and the upgrade tests, and return their ids by name."""
-    built = {
+    """Build the images of the storage suite, and return their ids by name."""
+    return {
         _AGNHOST: _build(_AGNHOST, BINARIES, _AGNHOST_FILE),
         _BASH: _build(_BASH, IMAGES, _BASH_FILE),
     }
+
+
+def _build_release_images() -> dict[str, str]:
+    built = {}
     for commit, image in RELEASE_DRIVERS.items():
         with tempfile.TemporaryDirectory() as release:
             if extract_release(commit, Path(release)):
@@ -293,4 +306,4 @@ def _run(*command: str) -> str:
 
 
 if __name__ == "__main__":
-    main()
+    main(release_images=True)

@@ -14,7 +14,7 @@ from e2e.cluster.control_plane import ControlPlane, control_plane
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import RunDirectory
+from e2e.cluster.run_directory import RunDirectory, parent_directory
 from e2e.cluster.sidecars import create_account
 from e2e.cluster.users import SIDECAR_RULES
 from e2e.objects.kinds import Json
@@ -114,7 +114,7 @@ class Cluster:
 def isolate_mounts() -> None:
     """Hide the mounts of real nodes from the host, in this thread and those that it starts."""
     if real_node.unavailable_reason() is None:
-        mounts.enter_private_namespace()
+        mounts.enter_private_namespace(parent_directory())
 
 
 @contextmanager

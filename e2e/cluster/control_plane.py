@@ -118,6 +118,7 @@ class ControlPlane:
             # The built-in RBAC roles are bound to one ServiceAccount per controller.
             "--use-service-account-credentials=true",
             f"--service-account-private-key-file={self.key_file}",
+            f"--flex-volume-plugin-dir={self._directory}/flex",  # It would create one in /usr.
             "--leader-elect=false",
             "--secure-port=0",
             "--v=2",

@@ -33,6 +33,16 @@ API server. No kube-proxy is needed.
 BRIDGE = "pods"
 """The interface that pods are connected to. Its address is the node's."""
 
+KUBELET_SYSCTLS = (
+    "kernel/keys/root_maxbytes",
+    "kernel/keys/root_maxkeys",
+    "kernel/panic",
+    "kernel/panic_on_oops",
+    "vm/overcommit_memory",
+    "vm/panic_on_oom",
+)
+"""The kernel settings that a kubelet writes at startup. No namespace isolates them."""
+
 _MAX_EXITS = 10
 """The machine stops after a service has exited this many times in a row without being killed.
 
@@ -90,7 +100,9 @@ def main(file: str) -> int:
 
 def _run_init(machine: Machine) -> None:
     _change_root(machine)
+    _protect_kernel_settings()
     _set_up_network(machine.address)
+    _forget_outside_servers()
     socket.sethostname(machine.name)
     _keep_running(machine.services)
 
@@ -125,6 +137,27 @@ def _change_root(machine: Machine) -> None:
     Path("/old").rmdir()
     # Mounts that a driver makes in its pod must propagate to the node.
     _run("mount", "--make-rshared", "/")
+
+
+def _protect_kernel_settings() -> None:
+    """Make the host's kernel settings read-only, and give the kubelet copies to write to."""
+    _run("mount", "--bind", "/proc/sys/net", "/proc/sys/net")  # These belong to the machine.
+    _run("mount", "--rbind", "/proc/sys", "/proc/sys")
+    _run("mount", "-o", "remount,bind,ro", "/proc/sys")
+    for name in KUBELET_SYSCTLS:
+        setting, copy = Path("/proc/sys", name), Path("/run/sysctl", name)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(setting.read_bytes())
+        _run("mount", "--bind", str(copy), str(setting))
+
+
+def _forget_outside_servers() -> None:
+    """Remove the host's name servers and HTTP proxies from the machine's configuration."""
+    resolver = Path("/etc/resolv.conf")
+    resolver.unlink(missing_ok=True)  # It is often a link into /run.
+    resolver.write_text("nameserver 127.0.0.1\n", encoding="ascii")
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        del os.environ[name]
 
 
 def _set_up_network(address: str) -> None:

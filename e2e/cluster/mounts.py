@@ -10,10 +10,17 @@ from e2e.cluster import linux
 
 
 @cache  # a second cluster in this process uses the same namespace
-def enter_private_namespace() -> None:
-    """Enter a mount namespace that does not propagate to the host. Raises PermissionError."""
+def enter_private_namespace(temporary_directory: Path) -> None:
+    """Enter a mount namespace that does not propagate to the host. Raises PermissionError.
+
+    In that namespace, `temporary_directory` can hold block volumes and the programs of containers,
+    even if the host mounts it with nodev or noexec.
+    """
     linux.unshare(linux.CLONE_NEWNS)
     _mount("--make-rprivate", "/")
+    command = ["findmnt", "--noheadings", "--output=TARGET", f"--target={temporary_directory}"]
+    mount_point = subprocess.check_output(command, text=True).splitlines()[-1]  # noqa: S603
+    _mount("-o", "remount,bind,dev,exec", mount_point)
 
 
 def share(directory: Path) -> None:

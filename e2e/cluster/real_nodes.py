@@ -29,6 +29,7 @@ from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED
+from tools.real_node import cni_directory
 
 _SUBNET_BITS = 24
 KUBELET_DIRECTORY = "/var/lib/kubelet"
@@ -51,9 +52,12 @@ disabled_plugins = [
   disable_apparmor = true
   restrict_oom_score_adj = true  # lowering the score needs CAP_SYS_RESOURCE
   [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = "/usr/lib/cni"
+    bin_dir = "{cni_plugins}"
     conf_dir = "{directory}/networks"
 """
+
+_NO_REGISTRY = ("env", "HTTP_PROXY=127.0.0.1:1", "HTTPS_PROXY=127.0.0.1:1")
+"""Sends every image pull to a closed port of the node, so that not even a name is looked up."""
 
 # Waits for containerd's socket, because the kubelet exits if there is no container runtime.
 _START_KUBELET = 'until test -S "$0"; do sleep 0.1; done; exec "$@"'
@@ -157,6 +161,7 @@ class RealNodes:
             (directory / name).mkdir(parents=True, exist_ok=True)
         bind_mounts = {
             self.kubelet_directory or KUBELET_DIRECTORY: node.directory,
+            "/etc/containerd": directory / "empty",  # containerd 2 imports settings from there
             "/var/log": self._processes.logs / node.name,
             "/var/lib/mockdriver": self.data_directory(node),
             "/var/lib/mockdriver-shared": self.shared_directory,
@@ -165,7 +170,7 @@ class RealNodes:
             source.mkdir(parents=True, exist_ok=True)
         _copy_images(directory / "containerd")
         (directory / "containerd.toml").write_text(
-            _CONTAINERD.format(directory=directory, pause=DEBIAN)
+            _CONTAINERD.format(directory=directory, pause=DEBIAN, cni_plugins=cni_directory())
         )
         _write(directory / "networks" / "pods.conflist", _pod_network(address))
         kubeconfig = directory / "kubeconfig"
@@ -197,7 +202,11 @@ class RealNodes:
             address=f"{address}/{_SUBNET_BITS}",
             cgroup=cgroup,
             services={
-                "containerd": ["containerd", f"--config={directory}/containerd.toml"],
+                "containerd": [
+                    *_NO_REGISTRY,
+                    "containerd",
+                    f"--config={directory}/containerd.toml",
+                ],
                 "kubelet": ["sh", "-c", _START_KUBELET, f"{directory}/containerd.sock", *kubelet],
             },
         )
@@ -225,7 +234,7 @@ def _copy_images(root: Path) -> None:
     """
     if root.exists():
         return
-    copy = ["cp", "--archive", str(UNPACKED), str(root)]
+    copy = ["cp", "--archive", "--no-target-directory", str(UNPACKED), str(root)]
     if subprocess.run([*copy, "--link"], capture_output=True, check=False).returncode != 0:  # noqa: S603
         subprocess.run(copy, check=True)  # noqa: S603  (hard links cannot cross file systems)
     for database in root.glob("*/*.db"):

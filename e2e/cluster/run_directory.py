@@ -60,7 +60,7 @@ class RunDirectory:
 @contextmanager
 def run_directory() -> Iterator[RunDirectory]:
     """Create a run directory for the duration of the block, and remove those of killed runs."""
-    parent = _parent()
+    parent = parent_directory()
     _remove_abandoned(parent)
     path = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=parent))
     try:
@@ -74,7 +74,8 @@ def run_directory() -> Iterator[RunDirectory]:
             _remove(path)
 
 
-def _parent() -> Path:
+def parent_directory() -> Path:
+    """Return the directory in which run directories are created."""
     return Path(socket_temp_root(_MAX_PARENT_BYTES))
 
 

@@ -9,23 +9,20 @@ from e2e.cluster.cluster import running_cluster
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.cluster.programs import Programs
 from e2e.cluster.run_directory import run_directory
-from tools.real_node import unavailable_reason
 
 
 @pytest.fixture(scope="module")
-def cluster(request, run):
+def cluster(containers, request, run):
     yield from _cluster(request, run)
 
 
 @pytest.fixture
-def new_cluster(request, run):
+def new_cluster(containers, request, run):
     """A cluster for one test."""
     yield from _cluster(request, run)
 
 
 def _cluster(request, run):
-    if missing := unavailable_reason():
-        pytest.skip(f"no real node: {missing}")
     programs = Programs.from_environment()
     if request.node.get_closest_marker("gate_off"):
         programs = replace(programs, gate=False)
