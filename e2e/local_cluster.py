@@ -27,6 +27,7 @@ from e2e.cluster.services import cluster_dns
 from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.objects.volumes import csi_driver, storage_class
+from e2e.prepare import cluster_parts, prepare
 from mockdriver import testing
 from mockdriver.scenario import shipped
 from mockdriver.scenario.loader import load
@@ -62,6 +63,7 @@ def main(arguments: list[str]) -> int:
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--empty", action="store_true", help="install no driver")
     kind.add_argument("--hollow", action="store_true", help="use nodes that run no containers")
+    parser.add_argument("--build", action="store_true", help="first build what the cluster needs")
     options = parser.parse_args(arguments)
     handle_termination_signals()
     try:
@@ -71,10 +73,14 @@ def main(arguments: list[str]) -> int:
                 f"SCENARIO {options.scenario!r} has no nodes; "
                 "add cloud.instances or cloud.instance_template"
             )
-        hollow_reason = "HOLLOW=1 is set" if options.hollow else unavailable_reason()
         if options.empty and options.scenario:
             parser.error("EMPTY=1 installs no driver, so it cannot be combined with SCENARIO")
         programs = Programs.from_environment()
+        if options.build:
+            parts = cluster_parts(programs, hollow=options.hollow, empty=options.empty)
+            prepare(programs, parts, tools=["grpcurl"])
+            handle_termination_signals()  # The build has replaced the handlers.
+        hollow_reason = "HOLLOW=1 is set" if options.hollow else unavailable_reason()
         with run_directory() as directory:
             try:
                 if options.empty:

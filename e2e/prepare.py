@@ -1,7 +1,8 @@
-"""Build or install the programs and images of the local cluster. This is `make kubernetes`.
+"""Build or install the programs and images of the local cluster.
 
-The make variables are checked first, because a build can take many minutes. The images contain the
-user's own sidecar builds if PROGRAMS or ATTACHER is set.
+Each command prepares only the parts that it uses, and `make kubernetes` prepares all of them. The
+requirements are checked first, because a build can take many minutes. The images contain the user's
+own sidecar builds if PROGRAMS or ATTACHER is set.
 """
 
 from __future__ import annotations
@@ -9,56 +10,103 @@ from __future__ import annotations
 import argparse
 import subprocess
 import sys
+from collections.abc import Sequence
+from enum import Flag, auto
 
 from e2e.cluster.programs import GATE, ProgramNotFound, Programs
 from tools import go_programs, kubernetes_programs, node_images, real_node
 from tools.kubernetes_release import COMPONENTS, Release
 
 
+class Parts(Flag):
+    """What a cluster has besides its control plane and the sidecar programs."""
+
+    HOLLOW_NODES = auto()
+    REAL_NODES = auto()
+    MANIFESTS = auto()
+    """The images of the driver and the sidecars, which the manifests in deploy/ use."""
+    EARLIER_RELEASES = auto()
+    """The driver images that the upgrade tests start from."""
+    STORAGE_SUITE = auto()
+
+
+_PROGRAMS = {
+    Parts.HOLLOW_NODES: ["hollownode", "upstreammock"],
+    Parts.REAL_NODES: ["kubelet"],
+    Parts.STORAGE_SUITE: ["agnhost", "ginkgo", "storage.test"],
+}
+_CONTROL_PLANE = [name for name in COMPONENTS if name != "kubelet"]
+
+
 def main(arguments: list[str]) -> None:
-    """Prepare what the make variables select. Raises SystemExit on an error."""
+    """Prepare everything that this machine can use. Raises SystemExit on an error."""
     parser = argparse.ArgumentParser(prog="make kubernetes", description=__doc__)
     parser.add_argument("--hollow", action="store_true", help="the nodes will run no containers")
     parser.add_argument("--empty", action="store_true", help="the cluster will have no driver")
     options = parser.parse_args(arguments)
     programs = Programs.from_environment()
-    if programs.release is not None:
-        _require_real_nodes(f"KUBERNETES={programs.release.setting!r}", hollow=options.hollow)
-    elif options.empty:
-        _require_real_nodes("EMPTY=1", hollow=options.hollow)
-    _install_programs(programs, [])
-    go_programs.program("grpcurl")
-    # If containers cannot run, real_node prints the reason and no images are built.
-    if real_node.main() == 0:
-        node_images.main(programs.command, test_images=programs.release is None)
+    parts = cluster_parts(programs, hollow=options.hollow, empty=options.empty)
+    if Parts.REAL_NODES in parts and programs.release is None:
+        parts |= Parts.HOLLOW_NODES | Parts.EARLIER_RELEASES | Parts.STORAGE_SUITE
+    prepare(programs, parts, tools=["grpcurl"])
+
+
+def cluster_parts(programs: Programs, *, hollow: bool = False, empty: bool = False) -> Parts:
+    """Return the parts of `make cluster`, which has real nodes where it can.
+
+    Raises SystemExit if an option needs real nodes, and they are not available.
+    """
+    if not hollow:
+        real_node.install_packages()
+    reason = "HOLLOW=1 is set" if hollow else real_node.unavailable_reason()
+    if reason is None:
+        return Parts.REAL_NODES | Parts.MANIFESTS
+    if programs.release is not None or empty:
+        option = f"KUBERNETES={programs.release.setting!r}" if programs.release else "EMPTY=1"
+        raise SystemExit(
+            f"{option} needs real nodes, but they are not available: {reason}. Without that "
+            "option, the cluster can use hollow nodes."
+        )
+    print(f"prepare: only hollow nodes are available: {reason}", file=sys.stderr)
+    return Parts.HOLLOW_NODES
 
 
 def prepare_explore(programs: Programs, *, real_nodes: bool) -> None:
     """Prepare only what `make explore` uses. Its driver and sidecars need no image."""
-    if programs.release is not None:
-        _require_real_nodes(f"KUBERNETES={programs.release.setting!r}", hollow=False)
-    _install_programs(programs, [*kubernetes_programs.sidecar_names(), *COMPONENTS, "hollownode"])
-    if real_nodes:
-        node_images.debian_only()
+    needs_real_nodes = real_nodes or programs.release is not None
+    prepare(programs, Parts.HOLLOW_NODES | (Parts.REAL_NODES if needs_real_nodes else Parts(0)))
 
 
-def _install_programs(programs: Programs, pinned: list[str]) -> None:
-    """Install the selected release, or else build the `pinned` programs, or all if it is empty."""
+def prepare(programs: Programs, parts: Parts, *, tools: Sequence[str] = ()) -> None:
+    """Prepare these parts, and the `tools` of tools/go. Raises SystemExit on an error."""
+    if Parts.STORAGE_SUITE in parts and programs.release is not None:
+        _require_storage_suite(programs)
+    if Parts.REAL_NODES in parts and real_node.main() != 0:
+        raise SystemExit(1)
+    pinned = kubernetes_programs.sidecar_names()
     if programs.release is None:
-        kubernetes_programs.main(pinned)
+        pinned += [*_CONTROL_PLANE, *(name for part in parts for name in _PROGRAMS.get(part, []))]
     else:
         programs.release.install()
         _check_components(programs, programs.release)
-        kubernetes_programs.main(kubernetes_programs.sidecar_names())
+    if Parts.REAL_NODES in parts:
+        node_images.debian_only()  # before the long build, because it depends on the host's tools
+    kubernetes_programs.main(pinned)
+    for name in tools:
+        go_programs.program(name)
+    if Parts.MANIFESTS in parts:
+        node_images.main(
+            programs.command,
+            test_images=Parts.STORAGE_SUITE in parts and programs.release is None,
+            release_images=Parts.EARLIER_RELEASES in parts,
+        )
 
 
-def _require_real_nodes(option: str, *, hollow: bool) -> None:
-    if not hollow:
-        real_node.install_packages()
-    if reason := "HOLLOW=1 is set" if hollow else real_node.unavailable_reason():
+def _require_storage_suite(programs: Programs) -> None:
+    if missing := [name for name in ("ginkgo", "storage.test") if not _has(programs, name)]:
         raise SystemExit(
-            f"{option} needs real nodes, but they are not available: {reason}. Without that "
-            "option, the cluster can use hollow nodes."
+            f"KUBERNETES selects a release without {' and '.join(missing)}; omit KUBERNETES, or "
+            "supply them with PROGRAMS"
         )
 
 

@@ -24,7 +24,7 @@ from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.run_directory import run_directory
 from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout
-from tools.real_node import unavailable_reason
+from e2e.prepare import Parts, prepare
 
 TEST_DRIVER = Path(__file__).with_name("testdriver.yaml")
 COMPONENTS = ("kep-6011", "snapshots", "shared-data", "volume-attributes")
@@ -81,17 +81,15 @@ def main(arguments: list[str]) -> int:
         help="replaces testdriver.yaml; keep the names of the driver and its classes",
     )
     options, ginkgo_flags = parser.parse_known_args(arguments)
+    programs = Programs.from_environment()
+    prepare(programs, Parts.REAL_NODES | Parts.MANIFESTS | Parts.STORAGE_SUITE)
     handle_termination_signals()
-    missing = unavailable_reason()
-    if missing is not None:
-        print(f"storage_suite: cannot start real nodes: {missing}", file=sys.stderr)
-        return 1
     try:
         with run_directory() as directory:
             directory.keep_logs()
             try:
                 with (
-                    running_cluster(directory, Programs.from_environment()) as cluster,
+                    running_cluster(directory, programs) as cluster,
                     cluster.driver_environment("suite", driver_name=DRIVER_NAME) as environment,
                 ):
                     cluster.start_snapshot_controller(_API_RATE_LIMITS)

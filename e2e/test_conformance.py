@@ -8,8 +8,8 @@ from e2e.cluster.programs import Programs
 from e2e.cluster.waiting import wait_until
 
 
-def test_the_mock_driver_from_kubernetes_passes_every_check(tmp_path_factory):
-    socket = tmp_path_factory.mktemp("csi") / "mock.sock"
+def test_the_mock_driver_from_kubernetes_passes_every_check(run):
+    socket = run.path / "mock.sock"
     mock = Programs.from_environment().command(
         "upstreammock", f"-socket={socket}", "-attach-limit=2"
     )

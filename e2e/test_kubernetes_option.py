@@ -2,7 +2,7 @@
 
 import pytest
 
-from e2e import local_cluster, prepare
+from e2e import local_cluster, prepare, storage_suite
 from e2e.cluster import programs
 from e2e.cluster.programs import (
     ATTACHER_VARIABLE,
@@ -36,6 +36,7 @@ def builds(monkeypatch, tmp_path):
     monkeypatch.setattr(real_node, "unavailable_reason", lambda: None)
     monkeypatch.setattr(prepare.kubernetes_programs, "main", builds.append)
     monkeypatch.setattr(prepare.go_programs, "program", builds.append)
+    monkeypatch.setattr(node_images, "debian_only", lambda: builds.append("debian"))
     monkeypatch.setattr(node_images, "main", lambda _, **options: builds.append(options))
     return builds
 
@@ -51,7 +52,8 @@ def binaries(monkeypatch, tmp_path):
 def test_nothing_is_compiled_from_kubernetes(binaries, builds):
     prepare.main([])
 
-    assert builds == [sidecar_names(), "grpcurl", {"test_images": False}]
+    images = {"test_images": False, "release_images": False}
+    assert builds == ["debian", sidecar_names(), "grpcurl", images]
     assert "k8s.io/kubernetes " not in SIDECARS.text
 
 
@@ -139,3 +141,27 @@ def test_empty_cluster_rejects_hollow_nodes_and_a_scenario(monkeypatch, capsys, 
 
     assert builds == []
     assert "cannot be combined with SCENARIO" in capsys.readouterr().err
+
+
+def test_hollow_cluster_needs_no_image_kubelet_or_storage_suite(monkeypatch, builds):
+    monkeypatch.delenv(KUBERNETES_VARIABLE, raising=False)
+
+    prepare.main(["--hollow"])
+
+    pinned, tool = builds
+    assert tool == "grpcurl"
+    assert {"hollownode", "kubelet", "storage.test"} & set(pinned) == {"hollownode"}
+
+
+def test_missing_root_and_a_wrong_scenario_are_reported_before_the_build(
+    monkeypatch, capsys, builds
+):
+    monkeypatch.delenv(KUBERNETES_VARIABLE, raising=False)
+    monkeypatch.setattr(local_cluster, "handle_termination_signals", lambda: None)
+    monkeypatch.setattr(real_node, "unavailable_reason", lambda: "it needs root on Linux")
+
+    with pytest.raises(SystemExit):
+        storage_suite.main([])
+    assert "it needs root on Linux" in capsys.readouterr().err
+    assert local_cluster.main(["--build", "no-such-scenario"]) == 1
+    assert builds == []
