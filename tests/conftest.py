@@ -7,6 +7,7 @@ import os
 import signal
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
+from functools import cache
 from typing import Any, Protocol
 
 import pytest
@@ -15,8 +16,11 @@ from hypothesis import HealthCheck, settings
 from tests.extended import mark_extended
 from tests.seeds import examples
 from tests.serving import RUNNING, ServerHandle, serving
+from tools import prerequisites
 
 _LOG_TAIL_CHARACTERS = 10_000
+_MAX_WORKERS = 16
+"""Limits the memory use in a container that sees all cores of a large host."""
 
 # By default, pytest shows the values of a failed assertion only in test modules.
 pytest.register_assert_rewrite(
@@ -33,7 +37,15 @@ settings.register_profile(
 settings.load_profile("no-deadline")
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
+    """A bare `pytest` runs the tests of `make test`."""
+    is_bare = config.args_source is config.ArgsSource.TESTPATHS and not config.option.keyword
+    if is_bare and not config.option.markexpr:
+        config.option.markexpr = "not extended"
+    _restore_signals()
+
+
+def _restore_signals() -> None:
     """Make sure that child processes do not ignore SIGINT or SIGHUP.
 
     A shell's background jobs ignore SIGINT, and `nohup` ignores SIGHUP. Children inherit an ignored
@@ -46,7 +58,8 @@ def pytest_configure() -> None:
 
 def pytest_xdist_auto_num_workers() -> int:
     """Use two more workers than there are cores, because tests often wait for subprocesses."""
-    return (os.cpu_count() or 1) + 2
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    return min((cores or 1) + 2, _MAX_WORKERS)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -63,6 +76,21 @@ def pytest_collection() -> Generator[None, object, object]:
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     mark_extended(items)
+
+
+@pytest.hookimpl(tryfirst=True)  # before any fixture
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip a test that lacks a prerequisite. pytest's summary has one line for each reason."""
+    for marker in item.iter_markers():
+        if marker.name in prerequisites.BY_MARKER and (reason := _unavailable_reason(marker.name)):
+            if prerequisites.all_are_required():
+                pytest.fail(f"{prerequisites.REQUIRE_ALL} is set, but it {reason}", pytrace=False)
+            pytest.skip(f"each {marker.name} test {reason}")
+
+
+@cache
+def _unavailable_reason(marker: str) -> str | None:
+    return prerequisites.BY_MARKER[marker].unavailable_reason()
 
 
 class Serve(Protocol):

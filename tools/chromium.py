@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
 from tools import apt
-from tools.file_lock import file_lock
 
 VARIABLE = "MOCKDRIVER_CHROMIUM"
 """Overrides the browser executable, for a machine that has it in a nonstandard location."""
@@ -23,17 +23,21 @@ MACOS_PATHS = (
     Path("/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
 )
 
+_MISSING = f"needs Chromium; install it (Debian: apt-get install chromium), or set {VARIABLE}"
+
 
 def program() -> Path:
-    """Return the browser's path, and install it first if necessary.
+    """Return the browser's path. Exits with instructions if there is none."""
+    return find() or sys.exit(f"chromium: this {_MISSING}")
 
-    Exits with instructions if it cannot be installed.
-    """
-    found = find()
-    if found is not None:
-        return found
-    with file_lock("chromium"):
-        return find() or _install()
+
+def unavailable_reason() -> str | None:
+    """Return what the browser tests lack on this machine, or None."""
+    return None if find() else _MISSING
+
+
+def missing_packages() -> list[str]:
+    return [] if find() else ["chromium"]
 
 
 def find() -> Path | None:
@@ -44,10 +48,13 @@ def find() -> Path | None:
         if path is None:
             sys.exit(f"chromium: {VARIABLE}={configured!r} is not an executable")
         return Path(path)
-    on_path = (shutil.which(name) for name in NAMES)
-    return next((Path(path) for path in on_path if path), None) or next(
-        (path for path in MACOS_PATHS if path.exists()), None
-    )
+    candidates = (shutil.which(name) for name in (*NAMES, *map(str, MACOS_PATHS)))
+    return next((Path(path) for path in candidates if path and _starts(path)), None)
+
+
+def _starts(path: str) -> bool:
+    """Without snapd, Ubuntu's chromium-browser is a script that only prints an error."""
+    return subprocess.run([path, "--version"], capture_output=True, check=False).returncode == 0
 
 
 def flags() -> list[str]:
@@ -64,21 +71,6 @@ def flags() -> list[str]:
     return [*common, "--no-sandbox"] if os.geteuid() == 0 else common
 
 
-def _install() -> Path:
-    hint = (
-        f"install one ({', '.join(NAMES)}), or set {VARIABLE} to its path; "
-        "on Debian: apt-get install chromium"
-    )
-    if not apt.can_install():
-        sys.exit(f"chromium: the dashboard tests need Chromium, which was not found; {hint}")
-    print("chromium: installing the Debian package", flush=True)
-    if not apt.install(["chromium"]):
-        sys.exit(f"chromium: apt-get could not install it: {hint}")
-    found = find()
-    if found is None:
-        sys.exit(f"chromium: no executable found after installing the package; {hint}")
-    return found
-
-
 if __name__ == "__main__":
-    print(program())
+    apt.install_if_possible(missing_packages())
+    print(find() or f"chromium: each browser test {_MISSING}")

@@ -126,14 +126,16 @@ def _install_project() -> None:
     )
 
 
+def pip_command(python: Path) -> list[str]:
+    """Return the pip of a virtual environment, or else that of the Python that created it."""
+    pip = [str(python), "-m", "pip"]
+    if subprocess.run([*pip, "--version"], capture_output=True, check=False).returncode == 0:
+        return pip
+    return [str(python.resolve()), "-m", "pip", "--python", str(python)]
+
+
 def _pip(*arguments: str) -> None:
-    probe = subprocess.run(
-        [VENV_PYTHON, "-m", "pip", "--version"], capture_output=True, check=False
-    )
-    if probe.returncode == 0:
-        pip = [str(VENV_PYTHON), "-m", "pip"]
-    else:
-        pip = [sys.executable, "-m", "pip", "--python", str(VENV_PYTHON)]
+    pip = pip_command(VENV_PYTHON)
     with subprocess.Popen(
         [*pip, *arguments], cwd=ROOT, env=environment(), stdout=subprocess.PIPE, text=True
     ) as process:

@@ -1,7 +1,6 @@
 """Lint the dashboard's JavaScript: `python -m tools.eslint`.
 
-ESLint is installed from tools/javascript/package-lock.json into the cache. A machine without
-Node.js gets Debian's package. Standard library only.
+ESLint is installed from tools/javascript/package-lock.json into the cache. Standard library only.
 """
 
 from __future__ import annotations
@@ -12,9 +11,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tools import apt
 from tools.bootstrap import CACHE, ROOT, environment
 from tools.file_lock import file_lock
+from tools.go_toolchain import parse_version
 
 PROJECT = ROOT / "tools" / "javascript"
 SCRIPTS = "mockdriver/dashboard/static"
@@ -22,25 +21,39 @@ CONFIG = "eslint.config.js"
 
 
 def main() -> int:
-    """Return ESLint's exit code."""
+    """Return ESLint's exit code, or 0 after a notice if there is no Node.js."""
+    if reason := unavailable_reason():
+        print(f"eslint: skipped, because it {reason}", file=sys.stderr)
+        return 0
+    directory = install()
+    program = directory / "node_modules" / ".bin" / "eslint"
+    command = [str(program), "--config", str(directory / CONFIG), "--max-warnings=0", SCRIPTS]
+    return subprocess.run(command, cwd=ROOT, check=False).returncode
+
+
+def missing_packages() -> list[str]:
+    return [] if shutil.which("node") and shutil.which("npm") else ["nodejs", "npm"]
+
+
+def unavailable_reason() -> str | None:
+    """Return what ESLint lacks on this machine, or None."""
+    if not missing_packages():
+        node = subprocess.run(["node", "--version"], capture_output=True, text=True, check=False)
+        if parse_version(node.stdout) >= (18, 18):
+            return None
+    return "needs Node.js 18.18 or newer and npm; install them (Debian: apt-get install npm)"
+
+
+def install() -> Path:
+    """Return the directory with ESLint and its configuration."""
     with file_lock("eslint"):
-        _require_npm()
-        directory = _install()
+        directory = _install_packages()
         # The configuration imports packages, so it must be next to node_modules.
         shutil.copy(PROJECT / CONFIG, directory)
-        program = directory / "node_modules" / ".bin" / "eslint"
-        command = [str(program), "--config", str(directory / CONFIG), "--max-warnings=0", SCRIPTS]
-        return subprocess.run(command, cwd=ROOT, check=False).returncode
+    return directory
 
 
-def _require_npm() -> None:
-    if shutil.which("node") and shutil.which("npm"):
-        return
-    if not (apt.can_install() and apt.install(["nodejs", "npm"])):
-        sys.exit("eslint: install Node.js 18.18 or newer and npm; on Debian: apt-get install npm")
-
-
-def _install() -> Path:
+def _install_packages() -> Path:
     """Return the directory with the locked packages, and install them first if necessary."""
     digest = hashlib.sha256((PROJECT / "package-lock.json").read_bytes()).hexdigest()[:12]
     directory = CACHE / f"eslint-{digest}"

@@ -17,6 +17,7 @@ import sys
 import sysconfig
 import tomllib
 from pathlib import Path
+from typing import Any
 
 from tools.bootstrap import ROOT, environment
 
@@ -39,10 +40,16 @@ def main(options: list[str]) -> None:
     # A package must have the same version in core.lock, run.lock and dev.lock.
     constraint = ["--constraint", "requirements/run.lock"]
     _compile("core", server, [*options, *constraint])
-    _compile("dev", build_and_server + project["dependency-groups"]["dev"], [*options, *constraint])
+    _compile("dev", build_and_server + development_tools(project), [*options, *constraint])
     test_tools = [*project["project"]["optional-dependencies"]["pytest"], OLDEST_GENERATOR]
     _compile("lowest", server + test_tools, [*options, "--resolution", "lowest-direct"])
     _compile("go", [GO_REQUIREMENT], options)
+
+
+def development_tools(project: dict[str, Any]) -> list[str]:
+    """Return the `dev` group, without the entry that selects the project's own extras."""
+    group = project["dependency-groups"]["dev"]
+    return [entry for entry in group if not entry.startswith("mockdriver[")]
 
 
 def _compile(name: str, requirements: list[str], options: list[str]) -> None:

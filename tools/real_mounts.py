@@ -1,7 +1,7 @@
 """Prepare this machine for the tests that make real mounts: `python -m tools.real_mounts`.
 
-If the machine allows mounts, this installs the mkfs programs. Otherwise, it prints a suffix for
-pytest's `-m` expression that deselects those tests. Standard library only.
+If the machine allows mounts, this installs the mkfs programs. Otherwise, it says what is missing.
+Standard library only.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ import subprocess
 import sys
 
 from tools import apt
-from tools.file_lock import file_lock
 
 PACKAGES = {"mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs"}
 """The Debian package of each required program."""
@@ -25,16 +24,24 @@ def can_mount() -> bool:
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
-def main() -> None:
-    """Install missing packages, or print the expression that deselects the mount tests."""
+def missing_packages() -> list[str]:
+    """Return the packages to install. A user who cannot mount needs none."""
+    return [PACKAGES[name] for name in PACKAGES if not shutil.which(name)] if can_mount() else []
+
+
+def unavailable_reason() -> str | None:
+    """Return what the tests with real mounts lack on this machine, or None."""
     if not can_mount():
-        print("real_mounts: skipping the mount tests, which need Linux and root", file=sys.stderr)
-        print("and not mounts")
-        return
-    with file_lock("real-mounts"):
-        packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
-        if packages and not (apt.can_install() and apt.install(packages)):
-            sys.exit(f"real_mounts: install {' '.join(packages)} (Debian package names)")
+        return "needs root on Linux, for real mounts; run `sudo make test-root`"
+    if packages := missing_packages():
+        return f"needs mkfs programs; install them (Debian: apt-get install {' '.join(packages)})"
+    return None
+
+
+def main() -> None:
+    apt.install_if_possible(missing_packages())
+    if reason := unavailable_reason():
+        print(f"real_mounts: each mount test {reason}", file=sys.stderr)
 
 
 if __name__ == "__main__":

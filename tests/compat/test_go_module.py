@@ -14,6 +14,7 @@ RELEASE = "6f0ac37b"
 
 
 @pytest.mark.extended
+@pytest.mark.history
 def test_released_go_module_passes_its_own_tests(tmp_path):
     archive = subprocess.check_output(["git", "archive", RELEASE, "go"], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive, check=True)

@@ -22,7 +22,7 @@ from tests.go.go_commands import (
 )
 from tests.waiting import wait_until
 
-pytestmark = [pytest.mark.extended, pytest.mark.go, pytest.mark.slow]
+pytestmark = [pytest.mark.extended, pytest.mark.go, pytest.mark.micromamba, pytest.mark.slow]
 
 EXAMPLE = ROOT / "examples" / "sidecar"
 WORKFLOW = EXAMPLE / ".github" / "workflows" / "test.yml"

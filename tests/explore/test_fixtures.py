@@ -99,7 +99,7 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
         mockdriver.expect_no_leaks()
         assert "DeleteVolume" in mockdriver.log
     """
-    check = f"{sys.executable} -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
+    check = f"'{sys.executable}' -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
 
     only = "--only CreateVolume:2:lost --only CreateVolume:2:outage --ignore unreturned-id"
 

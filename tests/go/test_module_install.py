@@ -40,6 +40,7 @@ def module(tmp_path):
     directory = tmp_path / "sidecar"
     directory.mkdir()
     shutil.copy(EXAMPLE / "full_node_test.go", directory)
+    shutil.copy(EXAMPLE / "go.sum", directory)  # Go would look up a missing checksum online.
     output_of(directory, "go", "mod", "init", "example.com/sidecar")
     # The example's versions are already in the build cache.
     for path, version in re.findall(r"\t(\S+) (v\S+)", (EXAMPLE / "go.mod").read_text()):

@@ -15,7 +15,7 @@ from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP
 from tests.driver.small_driver import AccessMode, Mode, assert_ok
 from tests.driver.small_node import SmallNode
 
-GROUP = 54_321 if os.geteuid() == 0 else max(os.getgroups())
+GROUP = 54_321 if os.geteuid() == 0 else max(os.getgroups(), default=os.getegid())
 """A group that this process can chown to: any group for root, otherwise one that it belongs to."""
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import sys
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -49,8 +48,7 @@ def sdist(clean_tree: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A wheel built from the sdist, as for a release."""
     directory = tmp_path_factory.mktemp("wheel")
-    with tarfile.open(sdist) as archive:
-        archive.extractall(directory, filter="data")
+    run("tar", "-xf", sdist, cwd=directory)
     source = only(directory.glob("mockdriver-*"))
     run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", directory, cwd=source)
     return only(directory.glob("mockdriver-*.whl"))

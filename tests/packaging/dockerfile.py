@@ -11,6 +11,7 @@ from pathlib import Path
 
 from tests.packaging.installing import run
 from tests.packaging.tree import ROOT, copy_to
+from tools.downloads import image_wheels
 
 DOCKERFILE = ROOT / "Dockerfile"
 
@@ -49,6 +50,7 @@ def build(root: Path) -> None:
     (root / "opt" / "build").symlink_to(sys.prefix)
     # Do not pass on PYTHONPATH and similar variables.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    inherited |= {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": image_wheels().as_uri()}
     for instruction in stages()[0]:
         text = instruction.text.replace("/opt/", f"{root}/opt/")
         match instruction.name:

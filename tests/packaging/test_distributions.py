@@ -98,7 +98,7 @@ def test_sdist_contains_sources_but_no_generated_files(sdist: Path) -> None:
     with tarfile.open(sdist) as archive:
         names = {str(Path(*Path(name).parts[1:])) for name in archive.getnames()}
 
-    assert PROTOS | {"hatch_build.py", "pyproject.toml", "LICENSE"} <= names
+    assert PROTOS | {"hatch_build.py", "pyproject.toml", "LICENSE", "Dockerfile"} <= names
     assert {str(path) for path in scenario_files()} <= names
     assert [name for name in names if name.endswith(GENERATED)] == []
 

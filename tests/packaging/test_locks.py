@@ -13,7 +13,7 @@ from packaging.utils import canonicalize_name
 from mockdriver.server.http_servers import EXTRAS
 from tests.packaging.locks import read_lock
 from tests.packaging.tree import ROOT
-from tools.lock import SERVER_EXTRAS
+from tools.lock import SERVER_EXTRAS, development_tools
 
 LOCKS = ["core", "run", "dev", "lowest", "go"]
 
@@ -46,7 +46,13 @@ def test_lockfiles_satisfy_the_declared_requirements(pyproject: dict[str, Any]) 
         core += project["optional-dependencies"][extra]
     assert _not_satisfied(core, "core") == []
     assert _not_satisfied(pyproject["build-system"]["requires"], "run") == []
-    assert _not_satisfied(pyproject["dependency-groups"]["dev"], "dev") == []
+    assert _not_satisfied(development_tools(pyproject), "dev") == []
+
+
+def test_dev_group_includes_the_extras_and_the_build_requirements(pyproject):
+    needed = {f"mockdriver[{','.join(SERVER_EXTRAS)}]", *pyproject["build-system"]["requires"]}
+
+    assert needed <= set(pyproject["dependency-groups"]["dev"])
 
 
 def test_lowest_versions_lockfile_pins_the_minor_version_of_each_lower_bound(pyproject):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -11,13 +12,13 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 
 def files() -> list[Path]:
     """Return the relative paths of all files that git tracks or does not ignore."""
-    listed = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        check=True,
-    ).stdout
+    with tempfile.TemporaryDirectory() as empty:
+        git = ["git"]
+        if not (ROOT / ".git").exists():  # In a source archive, only .gitignore decides.
+            subprocess.run([*git, "init", "--quiet", "--bare", empty], check=True)
+            git += [f"--git-dir={empty}", "--work-tree=."]
+        command = [*git, "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+        listed = subprocess.check_output(command, cwd=ROOT, text=True)
     paths = {Path(name) for name in listed.split("\0") if name}
     return sorted(path for path in paths if (ROOT / path).is_file())
 

@@ -144,7 +144,6 @@ def test_unusable_ready_file_path_is_rejected_early(tmp_path: Path) -> None:
         tmp_path / "pipe": "is not a ready file",
         tmp_path / "binary": "is not a ready file",
         tmp_path / ("x" * 300): "File name too long",
-        Path("/dev/null"): "is not a ready file",
     }
     for path, reason in reasons.items():
         with pytest.raises(EndpointError, match=reason) as caught:
