@@ -1,6 +1,6 @@
 # Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
-.PHONY: help serve clients check test test-setup test-root test-extended soak e2e e2e-cgroup-v2 explore storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
+.PHONY: help serve clients check test test-setup test-root test-extended soak e2e e2e-cgroup-v2 explore attacher-suite csimock storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
 
 # The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
@@ -41,6 +41,8 @@ help:
 	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' KUBERNETES=version|dir PROGRAMS=dir ATTACHER=file GATE=off"
 	@echo "make e2e-cgroup-v2  Run a pod with a volume on cgroup v2, in a QEMU guest. Options: ARGS='tests' KUBERNETES=version|dir"
 	@echo "make explore        Explore faults on real orchestrators. For options, pass ARGS=--help"
+	@echo "make attacher-suite Test an attacher against KEP-6011. Options: ATTACHER=file ARGS='pytest options'"
+	@echo "make csimock        Run the Kubernetes csimock tests. For options, pass ARGS=--help"
 	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
 	@echo "make cluster        Start a local Kubernetes cluster. Options: KUBERNETES=version|dir SCENARIO=name|file EMPTY=1 PROGRAMS=dir HOLLOW=1"
 	@echo "make format         Format the code and apply lint fixes."
@@ -86,6 +88,12 @@ e2e-cgroup-v2: environment-dev
 # each restart of the node-info sidecar.
 explore: environment-dev
 	@exec env -u PYTHONDONTWRITEBYTECODE $(programs) $(venv)/python -m e2e.explore $(ARGS)
+
+attacher-suite: environment-dev
+	@exec env -u PYTHONDONTWRITEBYTECODE $(programs) $(venv)/python -m e2e.kep_6011.attacher $(ARGS)
+
+csimock: environment-dev
+	@exec $(programs) $(venv)/python -m e2e.csimock $(ARGS)
 
 storage-suite: environment-dev
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)

@@ -120,7 +120,7 @@ def main(
         for program in programs():
             if program.name in sidecar_names():
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
-                built[image] = _build_sidecar(image, *command_of(program.name))
+                built[image] = _build(image, *sidecar_recipe(*command_of(program.name)))
         if test_images:
             built |= _build_test_images()
         if release_images:
@@ -140,6 +140,13 @@ def debian_only() -> None:
             id = _build(DEBIAN, IMAGES, _DEBIAN_FILE)
             _unpack({DEBIAN: id}, {})
             _write_stamp(_DEBIAN_ETC, f"{inputs} {id}")
+
+
+def add(recipes: dict[str, tuple[Path, str]]) -> None:
+    """Add images to UNPACKED. Each name maps to a build context and the text of a Dockerfile."""
+    debian_only()
+    with file_lock("node-images"):
+        _unpack({image: _build(image, *recipe) for image, recipe in recipes.items()}, {})
 
 
 def _debian_inputs() -> str:
@@ -233,10 +240,11 @@ def _build_release(image: str, source: Path) -> str:
     return _build(image, source, (source / "Dockerfile").read_text(encoding="utf-8"))
 
 
-def _build_sidecar(image: str, path: str, *flags: str) -> str:
+def sidecar_recipe(path: str, *flags: str) -> tuple[Path, str]:
+    """Return the build context and the Dockerfile text of an image that runs a program."""
     binary = Path(path)
     copy, entrypoint = json.dumps([binary.name, "/sidecar"]), json.dumps(["/sidecar", *flags])
-    return _build(image, binary.parent, f"FROM {DEBIAN}\nCOPY {copy}\nENTRYPOINT {entrypoint}\n")
+    return (binary.parent, f"FROM {DEBIAN}\nCOPY {copy}\nENTRYPOINT {entrypoint}\n")
 
 
 def _suite_image_aliases() -> dict[str, str]:

@@ -115,10 +115,14 @@ class RealNodes:
             self.router.connect(self._addresses[node.name])
 
     def kill_container(self, node: Node, container_id: str) -> None:
+        task = container_id.removeprefix("containerd://")
+        self.ctr(node, "task", "kill", "--signal=SIGKILL", task)
+
+    def ctr(self, node: Node, *arguments: str) -> None:
+        """Run a command of containerd's client on a node."""
         socket = self._machine_directory(node) / "containerd.sock"
         ctr = ["ctr", f"--address={socket}", "--namespace=k8s.io"]
-        task = container_id.removeprefix("containerd://")
-        subprocess.run([*ctr, "task", "kill", "--signal=SIGKILL", task], check=True)  # noqa: S603
+        subprocess.run([*ctr, *arguments], stdout=subprocess.DEVNULL, check=True)  # noqa: S603
 
     def kill_service(self, node: Node, program: str) -> None:
         """Send SIGKILL to a node's kubelet or containerd, which the node then restarts.
