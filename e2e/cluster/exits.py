@@ -1,4 +1,7 @@
-"""The line that marks the exit of a restarted component in its log."""
+"""The line that marks the exit of a restarted component in its log.
+
+One log offset then assigns both the output and the exits to a run of `make explore`.
+"""
 
 from __future__ import annotations
 
