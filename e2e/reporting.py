@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from typing import Final
 
 import httpx
 import pytest
@@ -30,7 +31,7 @@ LOGS = pytest.StashKey[Path]()
 
 _SHOWN_CALLS = 60
 _SHOWN_LINES = 20
-_LOOKUP = "ControllerGetNodeInfo"
+_LOOKUP: Final = "ControllerGetNodeInfo"
 _ERROR_LINE = re.compile(r"^[EWF]\d{4} |WARNING|ERROR|forbidden| err=")
 
 

@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
@@ -31,7 +31,7 @@ cloud:
   disks: [{id: vol-1, zone: a}, {id: vol-2, zone: a}]
 """
 
-LOOKUP = "ControllerGetNodeInfo"
+LOOKUP: Final = "ControllerGetNodeInfo"
 PUBLISH = "ControllerPublishVolume"
 UNPUBLISH = "ControllerUnpublishVolume"
 OTHER_DRIVER = "another.csi.example.com"
@@ -77,7 +77,9 @@ class Harness:
 
     def start_attacher(self, *flags: str, timeout: str = "10m") -> Sidecar:
         """Start the attacher. With the default timeout, it waits for any call that a test holds."""
-        return self._environment.start_sidecar(_ATTACHER, [f"--timeout={timeout}", *flags])
+        # The default of 5 requests per second would distort the timing of lookups.
+        defaults = [f"--timeout={timeout}", "--kube-api-qps=100", "--kube-api-burst=200"]
+        return self._environment.start_sidecar(_ATTACHER, [*defaults, *flags])
 
     @contextmanager
     def denied(self, resource: str, *verbs: str) -> Iterator[None]:
