@@ -186,7 +186,8 @@ def test_documented_serve_options_exist_and_have_environment_variables() -> None
         for option in (main.get_command(click.Context(main), name) or main).params
         if option.name != "remove_private_directory"  # No inherited variable may delete files.
     }
-    named = {code.split()[0] for code in codes_in(text_of(SERVE)) if code.startswith("--")}
+    text = text_of(SERVE) + text_of("docs/persistence.md")
+    named = {code.split()[0] for code in codes_in(text) if code.startswith("--")}
 
     assert named <= {name for names in options for name in names}
     for (option, *_), variables in options.items():
