@@ -1,1 +1,1 @@
-"""Speed and memory measurements. docs/limits.md describes the method."""
+"""Speed and memory measurements. docs/performance.md describes the method."""

@@ -78,7 +78,7 @@ def test_provisioner_recovers_from_transient_faults(explore: Explore) -> None:
     assert outcomes(report) == dict.fromkeys(["without faults", *FAULTS], "passed")
 
 
-def test_readme_finding_is_reproduced_and_its_files_explain_it(
+def test_page_finding_is_reproduced_and_its_files_explain_it(
     explore: Explore, tmp_path: Path
 ) -> None:
     fault = "CreateVolume:2:delete-sources-timeout"
@@ -92,8 +92,8 @@ def test_readme_finding_is_reproduced_and_its_files_explain_it(
     log = (evidence / "csi-provisioner.log").read_text()
     assert "is currently being deleted" in log
     assert "Building kube configs" not in log, "the log of the first run is not repeated"
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert f"make explore ARGS='clone --actions --no-known -- --only={fault}'" in readme
+    page = (ROOT / "docs/upstream-bugs.md").read_text(encoding="utf-8")
+    assert f"make explore ARGS='clone --actions --no-known -- --only={fault}'" in page
     for text in (
         f"FINDING: {fault}\n  reported: stalled/PersistentVolumeClaim-is-bound: ",
         "is bound, while PersistentVolumeClaim",
@@ -101,7 +101,7 @@ def test_readme_finding_is_reproduced_and_its_files_explain_it(
         "2 runs: 1 passed, 1 finding",
     ):
         assert text in report
-        assert text in readme
+        assert text in page
 
 
 def test_actions_find_the_disk_that_a_killed_provisioner_leaks(explore: Explore) -> None:

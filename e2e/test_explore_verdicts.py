@@ -217,7 +217,7 @@ def test_components_that_call_the_explored_rpcs_get_faults(name, faults, expecte
 
 
 def test_everything_explores_each_workload_and_the_page_describes_each():
-    page = (ROOT / "docs/upstream-bugs.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/explore-kubernetes.md").read_text(encoding="utf-8")
 
     explored = {name for faults in Faults for name in default_names(faults, everything=True)}
 

@@ -13,8 +13,9 @@ from tests.docs.transcripts import commands_of, mismatches
 from tools.go_toolchain import go, go_environment
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
-*STEPS, FULL_OVERLAY, KEP_OVERLAY = (
-    block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes
+STEPS = [block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes]
+FULL_OVERLAY, KEP_OVERLAY = (
+    block for block in blocks_of("docs/manifests.md") if "cluster" in block.attributes
 )
 
 SNAPSHOT = """
