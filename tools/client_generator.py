@@ -7,11 +7,21 @@ faults and call filters.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator, Mapping
 
-if TYPE_CHECKING:
-    from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
+from google.protobuf.descriptor_pb2 import (
+    DescriptorProto,
+    FieldDescriptorProto,
+    FileDescriptorProto,
+    FileDescriptorSet,
+    ServiceDescriptorProto,
+)
+
+# protoc locates a comment by a path such as (_MESSAGE, message index, _FIELD, field index).
+_MESSAGE = FileDescriptorProto.MESSAGE_TYPE_FIELD_NUMBER
+_FIELD = DescriptorProto.FIELD_FIELD_NUMBER
+_SERVICE = FileDescriptorProto.SERVICE_FIELD_NUMBER
+_METHOD = ServiceDescriptorProto.METHOD_FIELD_NUMBER
 
 
 def rpc_module(descriptors: FileDescriptorSet, files: list[str], prefix: str) -> str:
@@ -78,8 +88,15 @@ _NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted", "warnings"}
 `rpc` and `cloud_api` are passed as a positional argument, and only the server sets the others.
 """
 
-_TYPES = {1: "float", 3: "int", 5: "int", 8: "bool", 9: "str", 11: "Mapping[str, object]"}
-"""Python types by field type number in descriptor.proto. The only message fields are maps."""
+_TYPES = {
+    FieldDescriptorProto.TYPE_DOUBLE: "float",
+    FieldDescriptorProto.TYPE_INT64: "int",
+    FieldDescriptorProto.TYPE_INT32: "int",
+    FieldDescriptorProto.TYPE_BOOL: "bool",
+    FieldDescriptorProto.TYPE_STRING: "str",
+    FieldDescriptorProto.TYPE_MESSAGE: "Mapping[str, object]",
+}
+"""Python types by field type. The only message fields are maps."""
 
 _TYPES_BY_NAME = {
     "calls": "int | str",
@@ -104,8 +121,7 @@ def _keywords(file: FileDescriptorProto) -> Iterator[str]:
                     if (message.name, type) == ("CallFilter", "Code"):
                         type = "CodeFilter"
                     yield f"    {field.name}: {type}"
-                    # In descriptor.proto, 4 and 2 are the numbers of `message_type` and `field`.
-                    if comment := comments.get((4, index, 2, position)):
+                    if comment := comments.get((_MESSAGE, index, _FIELD, position)):
                         yield f"    {comment!r}"
 
 
@@ -119,14 +135,14 @@ def _comments(file: FileDescriptorProto) -> dict[tuple[int, ...], str]:
 def _descriptions(file: FileDescriptorProto) -> Iterator[tuple[str, str]]:
     """Yield the comments of RPCs and fields, keyed by `Service.Rpc` or `Message.field`."""
     comments = _comments(file)
-    parents: list[tuple[int, int, str, Iterable[Any]]] = [
-        *((6, index, item.name, item.method) for index, item in enumerate(file.service)),
-        *((4, index, item.name, item.field) for index, item in enumerate(file.message_type)),
-    ]
-    for kind, index, parent, members in parents:
-        for position, member in enumerate(members):
-            if comment := comments.get((kind, index, 2, position)):
-                yield f"{parent}.{member.name}", comment
+    for index, service in enumerate(file.service):
+        for position, rpc in enumerate(service.method):
+            if comment := comments.get((_SERVICE, index, _METHOD, position)):
+                yield f"{service.name}.{rpc.name}", comment
+    for index, message in enumerate(file.message_type):
+        for position, field in enumerate(message.field):
+            if comment := comments.get((_MESSAGE, index, _FIELD, position)):
+                yield f"{message.name}.{field.name}", comment
 
 
 def _classes(file: FileDescriptorProto, modules: Mapping[str, str]) -> Iterator[str]:
@@ -143,8 +159,7 @@ def _classes(file: FileDescriptorProto, modules: Mapping[str, str]) -> Iterator[
             kind = "StreamRpc" if rpc.server_streaming else "Rpc"
             path = f'"/{file.package}.{service.name}/{rpc.name}"'
             yield f"        self.{rpc.name} = {kind}(connection, {path}, {request}, {response})"
-            # In descriptor.proto, 6 and 2 are the numbers of `service` and `method`.
-            if comment := comments.get((6, index, 2, position)):
+            if comment := comments.get((_SERVICE, index, _METHOD, position)):
                 yield f"        {comment!r}"
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import signal
 import sys
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -199,11 +198,7 @@ def _recorded_signals(runtime: Runtime) -> Iterator[list[int]]:
             debounce_end = runtime.now() + DEBOUNCE_SECONDS
             received.append(number)
 
-    numbers = [signal.SIGINT, signal.SIGTERM]
-    # Under nohup, SIGHUP is ignored and must stay ignored.
-    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
-        numbers.append(signal.SIGHUP)
-    with handling_signals(record, numbers):
+    with handling_signals(record):
         yield received
 
 

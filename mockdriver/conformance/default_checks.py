@@ -99,7 +99,9 @@ class DefaultChecks:
         return code, f"node_id {self._show.text(node_id)}: {text}"
 
     def check_error_format(self, error: CallError) -> None:
-        problems = ["no message"] * (not error.has_message) + ["has details"] * error.has_details
+        problems = [] if error.has_message else ["no message"]
+        if error.has_details:
+            problems.append("has details")
         observed = f"{error} ({', '.join(problems)})" if problems else str(error)
         self._report.check("error-format", not problems, observed)
 
@@ -230,16 +232,16 @@ class DefaultChecks:
         # ControllerGetNodeInfo lists them in `published_volumes` for the CO to subtract.
         observed = f"the node reports {node.limit}, the controller {controller.limit}"
         report.check("old-flow", node.limit or not controller.limit, observed)
-        ours, theirs = node.topology, controller.topology
-        observed = show.items(ours)
-        if ours.keys() != theirs.keys():
-            observed = f"only on the node: {show.items(ours.keys() - theirs.keys())}"
-            observed += f"; only on the controller: {show.items(theirs.keys() - ours.keys())}"
-        report.check("same-keys", ours.keys() == theirs.keys(), observed)
+        node_keys, controller_keys = node.topology.keys(), controller.topology.keys()
+        observed = show.items(node_keys)
+        if node_keys != controller_keys:
+            observed = f"only on the node: {show.items(node_keys - controller_keys)}"
+            observed += f"; only on the controller: {show.items(controller_keys - node_keys)}"
+        report.check("same-keys", node_keys == controller_keys, observed)
         differences = [
-            f"{key}: {ours[key]} on the node, {theirs[key]} on the controller"
-            for key in ours.keys() & theirs.keys()
-            if ours[key] != theirs[key]
+            f"{key}: {node.topology[key]} on the node, {controller.topology[key]} on the controller"
+            for key in node_keys & controller_keys
+            if node.topology[key] != controller.topology[key]
         ]
         report.check("same-values", not differences, f"differences: {show.items(differences)}")
 

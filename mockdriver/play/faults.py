@@ -91,10 +91,9 @@ class StoryFaults:
     @contextmanager
     def keeping_results(self) -> Iterator[None]:
         """Remember which faults have fired, across a call that makes the server forget it."""
-        before = self._still_unfired()
+        before = self._still_unfired(self._by_number)
         yield
-        self._by_number = before
-        self._by_number = self._still_unfired()
+        self._by_number = self._still_unfired(before)
         self._unfired += [before[number] for number in before if number not in self._by_number]
 
     def resolve_names(self) -> None:
@@ -105,7 +104,7 @@ class StoryFaults:
                 self._rebind(fault)
 
     def never_fired(self) -> Iterator[Diagnostic]:
-        unfired = [*self._unfired, *self._still_unfired().values()]
+        unfired = [*self._unfired, *self._still_unfired(self._by_number).values()]
         for watched in sorted(unfired, key=lambda fault: fault.origin.position):
             hints = [
                 f"; {format_path(reference.path)}: {problem}"
@@ -118,9 +117,9 @@ class StoryFaults:
     def _check(self) -> Any:
         return self._control("check_faults").unfired
 
-    def _still_unfired(self) -> dict[int, _Fault]:
-        numbers = {item.number for item in self._check()} if self._by_number else set()
-        return {number: fault for number, fault in self._by_number.items() if number in numbers}
+    def _still_unfired(self, faults: dict[int, _Fault]) -> dict[int, _Fault]:
+        numbers = {item.number for item in self._check()} if faults else set()
+        return {number: fault for number, fault in faults.items() if number in numbers}
 
     def _resolve(self, fault_name: str, reference: Reference) -> str:
         name = self._written.get((fault_name, reference), reference.value)

@@ -65,6 +65,7 @@ class AgentsService:
         self._total_calls = 0
 
     def methods(self) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
+        # The router sets an attribute on each handler. A partial allows that, unlike a method.
         relay: Any = partial(self._relay)
         relay.experimental_non_blocking = True  # grpcio then passes a `send` callback.
         return {
