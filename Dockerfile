@@ -1,9 +1,10 @@
 # A small image that runs mockdriver as a non-root user, with its sockets in a mounted directory.
 #
 #   docker build --tag mockdriver .
-#   docker run --rm --volume /run/mockdriver:/run/mockdriver mockdriver
+#   mkdir -p sockets
+#   docker run --rm --user "$(id -u):$(id -g)" --volume "$PWD/sockets:/run/mockdriver" mockdriver
 #
-# The directory must be writable by user 65532. BASE can be any Debian-based image with
+# Without --user, the socket belongs to user 65532. BASE can be any Debian-based image with
 # Python 3.11 or newer, installed as `python` with the venv module.
 
 ARG BASE=python:3.13-slim

@@ -12,6 +12,7 @@ import pytest
 from packaging.utils import canonicalize_name
 
 from csi_spec import csi_pb2, csi_pb2_grpc
+from tests.docs.blocks import blocks_of
 from tests.packaging.dockerfile import DOCKERFILE, arguments_of, stages
 from tests.packaging.locks import read_lock
 from tests.packaging.tree import ROOT
@@ -28,6 +29,18 @@ def test_final_stage_runs_as_non_root_without_pip() -> None:
     assert all(int(id) > 0 for id in arguments_of(final, "USER")[0].split(":")), "not root"
     (directory,) = arguments_of(final, "VOLUME")
     assert f"CSI_ENDPOINT=unix://{directory}/csi.sock" in arguments_of(final, "ENV")
+
+
+def test_documented_container_runs_as_the_owner_of_its_socket_directory(tmp_path) -> None:
+    (block,) = [block for block in blocks_of("docs/install.md") if "docker run" in block.text]
+    script = f'docker() {{ printf "%s\\n" "$@"; }}\n{block.text}'
+
+    words = subprocess.check_output(["sh", "-ec", script], cwd=tmp_path, text=True).splitlines()
+
+    source, target = words[words.index("--volume") + 1].split(":")
+    owner = Path(source).stat()
+    assert words[words.index("--user") + 1] == f"{owner.st_uid}:{owner.st_gid}"
+    assert f"VOLUME {target}\n" in DOCKERFILE.read_text(encoding="utf-8")
 
 
 def test_build_output_is_excluded_from_the_image() -> None:
