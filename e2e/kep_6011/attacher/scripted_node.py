@@ -54,8 +54,10 @@ class ScriptedNode:
         self.write(driverRegistrations=[self.registration])
 
     def register_traditionally(self, count: int) -> None:
-        entry = (self.entry() or self.registration) | {"allocatable": {"count": count}}
-        self.write(driverRegistrations=None, drivers=[entry])
+        # With other keys, the API server would reject a stale result even without a conflict.
+        keys = [f"topology.{self._driver}/{key}" for key in ("region", "zone")]
+        entry = self.entry() or self.registration | {"topologyKeys": keys}
+        self.write(driverRegistrations=None, drivers=[entry | {"allocatable": {"count": count}}])
 
     def unregister(self) -> None:
         self.write(driverRegistrations=None, drivers=[])
