@@ -50,6 +50,7 @@ def main() -> None:
         page.goto(dashboard.url)
         expect(page.locator("#live")).to_have_text("live")
         with dashboard.server.connect() as client:
+            call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=True))
             for node_id in ("i-worker-1", "i-worker-2"):
                 request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
                 call(client.controller.ControllerGetNodeInfo, request)

@@ -171,3 +171,47 @@ def test_empty_cloud_says_how_to_add_an_instance(open_tab):
 
         expect(page.locator("#no-instances")).to_contain_text("ctl call AddInstance")
         expect(page.locator("#slot-usage")).to_be_hidden()
+
+
+def test_calls_and_timeline_show_the_flag_and_the_returned_limit(open_tab, dashboard, client):
+    for flag in (False, True):
+        call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=flag))
+    look_up(client)
+    dashboard.call("Cloud/ChangeInstanceType", {"name": "t", "no_slots": True})
+    look_up(client)
+    page = open_tab(dashboard).page
+
+    expect(page.locator(".call .about")).to_have_text(
+        ["i-a · no limit", "i-a · limit 9", "i-a · controller_get_node_info", "i-a · limit 6"]
+    )
+    page.locator("#open-timeline").click()
+    page.locator("#timeline-node").fill("i-a")
+    expect(page.locator(".event-text p").filter(has_text="NodeGetInfo")).to_have_text(
+        [
+            "NodeGetInfo on i-a -> OK max_volumes_per_node=6",
+            "NodeGetInfo with controller_get_node_info on i-a -> OK",
+        ]
+    )
+
+
+def test_held_call_says_so_and_has_its_age_on_the_servers_clock(open_tab, dashboard, client):
+    dashboard.call("Clock/StopClock", {})
+    add_fault(dashboard, rpc="ControllerPublishVolume", hold="attach")
+    publishing = client.controller.ControllerPublishVolume.future(publish("vol-1", "i-a"))
+    dashboard.call("Faults/WaitForHeld", {"barrier": "attach"})
+    dashboard.call("Clock/AdvanceClock", {"by": "3600.5s"})
+    page = open_tab(dashboard).page
+
+    expect(page.locator(".call .code")).to_have_text("held")
+    expect(page.locator(".call .took")).to_have_text("3600 s")
+    page.locator("#open-timeline").click()
+    expect(page.locator("#timeline-events")).to_contain_text("vol-1 on i-a -> held")
+    publishing.cancel()
+
+
+def test_phone_does_not_break_the_rpc_name_of_a_fault(open_tab, dashboard):
+    add_fault(dashboard, rpc="GroupControllerGetCapabilities")
+
+    name = open_tab(dashboard, viewport=PHONE).page.locator(".fault .what span").first
+
+    assert name.evaluate("element => element.getClientRects().length") == 1

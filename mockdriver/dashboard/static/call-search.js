@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, debounced, throttled } from "./dom.js";
+import { inspectInFlight } from "./in-flight.js";
 import { saveFields } from "./url.js";
 
 const CALLS_PER_PAGE = 200;
@@ -53,7 +54,9 @@ export class CallSearch {
     this.#isRefreshing = true;
     this.#isStale = false;
     try {
-      this.result = await call("Diagnostics/SearchCalls", { ...filters(), limit: this.limit });
+      const result = await call("Diagnostics/SearchCalls", { ...filters(), limit: this.limit });
+      await inspectInFlight(result.calls);
+      this.result = result;
       this.#handlers.onResult();
     } catch (error) {
       this.#handlers.onProblem(error);

@@ -3,6 +3,7 @@
 import { call, follow } from "./api.js";
 import { CallSearch } from "./call-search.js";
 import { byId, count, counted, h, say, setText } from "./dom.js";
+import { ageSeconds } from "./in-flight.js";
 
 const POLL_MILLISECONDS = 5000;
 const SAY_MILLISECONDS = 5000;
@@ -138,7 +139,6 @@ export class Calls {
 class Row {
   constructor(links) {
     this.links = links;
-    this.arrived = performance.now();
     this.message = h("span", { class: "message" });
     this.number = h("span", { class: "number" });
     this.time = h("span", { class: "time" });
@@ -166,7 +166,8 @@ class Row {
     setText(this.number, `call ${item.sequence}`);
     setText(this.time, timeOf(item.start));
     setText(this.rpc, item.rpc);
-    setText(this.code, item.code === "RUNNING" ? "in flight" : item.code);
+    const progress = item.held ? "held" : "in flight";
+    setText(this.code, item.code === "RUNNING" ? progress : item.code);
     this.code.dataset.kind =
       item.code === "OK" ? "ok" : item.code === "RUNNING" ? "running" : "error";
     setText(this.about, about(item));
@@ -178,7 +179,7 @@ class Row {
   tick() {
     const { item } = this;
     if (item.code !== "RUNNING") setText(this.took, duration(item.duration_seconds));
-    else setText(this.took, duration(Math.floor((performance.now() - this.arrived) / 1000)));
+    else setText(this.took, `${ageSeconds(item)} s`);
   }
 
   #fill() {
@@ -207,7 +208,19 @@ class Row {
 
 function about(item) {
   const { volume_id: volume, node_id: node, name } = item.request ?? {};
-  return [volume, name, node || item.node_id].filter(Boolean).join(" · ");
+  return [volume, name, node || item.node_id, nodeInfoFlag(item), returnedLimit(item)]
+    .filter(Boolean).join(" · ");
+}
+
+/** Return the KEP-6011 flag of a NodeGetInfo request, or "" if it is not set. */
+export const nodeInfoFlag = ({ request }) => (request?.controller_get_node_info ? "controller_get_node_info" : "");
+
+function returnedLimit(item) {
+  if (item.code !== "OK" || !["NodeGetInfo", "ControllerGetNodeInfo"].includes(item.rpc)) return "";
+  const limit = item.response?.max_volumes_per_node;
+  if (limit) return `limit ${limit}`;
+  // With the flag, the node leaves the limit to the controller.
+  return nodeInfoFlag(item) ? "" : "no limit";
 }
 
 /** Return a label for each fault, violation and warning of a call. */

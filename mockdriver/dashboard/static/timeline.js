@@ -1,8 +1,9 @@
 // The timeline dialog: the events of a volume or a node, on a time axis and as a list.
 
 import { call } from "./api.js";
-import { annotations, duration, onlyNamesFault, timeOf } from "./calls.js";
+import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./calls.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
+import { inspectInFlight } from "./in-flight.js";
 import { drawTimeAxis } from "./time-axis.js";
 import { parameter, saveFields, setParameters } from "./url.js";
 
@@ -106,6 +107,7 @@ export class TimelineDialog {
         polling: byId("timeline-polling").checked,
         limit: this.#limit,
       });
+      await inspectInFlight(timeline.events.map((event) => event.call).filter(Boolean));
       if (request === this.#latestRequest) this.#show(timeline);
     } catch (error) {
       setText(byId("timeline-problem"), error.message);
@@ -158,7 +160,7 @@ export class TimelineDialog {
       start: Date.parse(event.time),
       milliseconds: 1000 * (event.call?.duration_seconds ?? 0),
       ...appearance(event),
-      title: `${event.rpc} ${event.summary}`,
+      title: `${event.rpc} ${summaryOf(event)}`,
       onSelect: () => this.#rows[index].focus(),
     }));
     drawTimeAxis(byId("timeline-axis"), marks, 2 ** Number(byId("timeline-zoom").value));
@@ -173,7 +175,6 @@ export class TimelineDialog {
       node: byId("timeline-node").value.trim() ? "" : event.node_id,
       sequence: item?.sequence,
     });
-    const summary = item && onlyNamesFault(item) ? event.summary.replace(`: ${item.message}`, "") : event.summary;
     const current = item?.sequence === this.#sequence && "true";
     return h(
       "li", { class: "event", "data-style": style, "aria-current": current, tabindex: -1 },
@@ -182,13 +183,20 @@ export class TimelineDialog {
       h("span", { class: "muted" }, label),
       h(
         "div", { class: "event-text" },
-        h("p", {}, h("b", {}, event.rpc), ` ${summary}`),
+        h("p", {}, h("b", {}, event.rpc), ` ${summaryOf(event)}`),
         ...(item ? annotations(item) : []),
         h("div", { class: "buttons" }, ...links),
       ),
       h("span", { class: "muted" }, item && item.code !== "RUNNING" && duration(item.duration_seconds)),
     );
   }
+}
+
+function summaryOf({ summary, call: item }) {
+  if (!item) return summary;
+  let text = onlyNamesFault(item) ? summary.replace(`: ${item.message}`, "") : summary;
+  if (item.held) text = text.replace("-> in flight", "-> held");
+  return nodeInfoFlag(item) ? `with ${nodeInfoFlag(item)} ${text}` : text;
 }
 
 function appearance({ kind, call: item }) {
