@@ -117,6 +117,10 @@ def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
         "csi-sanity 5.6.0 rejects the two KEP-6011 capabilities, so its scenario turns them off."
     ]
     if running.server.state.loaded.name == _SANITY_SCENARIO:
+        capabilities = running.server.state.driver.config.capabilities
+        if capabilities.all_on(GET_NODE_INFO) or capabilities.all_on(NODE_INFO_FROM_CONTROLLER):
+            lines = ["Two specs of csi-sanity 5.6.0 reject the KEP-6011 capabilities."]
+            command += r" --ginkgo.skip='\b(Controller|Node)GetCapabilities should'"
         lines += ["Run the suite:"]
     elif plan.control is not None and plan.follow and not plan.node_sockets:
         load = _ctl(plan.control, f"load {_SANITY_SCENARIO}")

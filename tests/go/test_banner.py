@@ -143,3 +143,14 @@ def test_csi_sanity_commands_pass(serve, tcp):
     shell(load)
     path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
     assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.directory))
+
+
+@pytest.mark.extended
+def test_csi_sanity_command_passes_with_the_kep_capabilities(serve):
+    capabilities = ("--capability=GET_NODE_INFO=on", "--capability=NODE_INFO_FROM_CONTROLLER=on")
+    server = serve("--scenario=csi-sanity", *capabilities)
+    path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
+
+    output = shell(server.stdout().splitlines()[-1], PATH=path, TMPDIR=str(server.directory))
+
+    assert "100 Passed" in output

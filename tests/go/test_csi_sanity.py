@@ -153,3 +153,13 @@ def test_csi_sanity_passes_when_capabilities_are_disabled(
         states = run_sanity(csi_sanity, server)
     assert states["skipped"] > 0
     assert states["failed"] == 0
+
+
+@pytest.mark.extended
+def test_documented_fixes_make_the_default_scenario_pass(csi_sanity):
+    names = ("GET_NODE_INFO", "NODE_INFO_FROM_CONTROLLER", "SNAPSHOT_ACCESSIBILITY_CONSTRAINTS")
+
+    with serving("--node=i-new", *(f"--capability={name}=off" for name in names)) as server:
+        states = run_sanity(csi_sanity, server)
+
+    assert states == {"passed": 101, "pending": 1, "skipped": 1}
