@@ -11,7 +11,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
 from mockdriver.scenario.cloud_model import InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
-from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.provider_model import FILES, provider
 from mockdriver.validation.errors import UnknownName, unknown_name_error
 
 
@@ -73,11 +73,19 @@ def unknown_type_error(store: Store, name: str) -> str | UnknownName:
     profile = provider(store.region.provider)
     if profile.name_parts(name) is None or name in profile.cloud.instance_types:
         known = [type_.name for type_ in store.instance_types]
-        return unknown_name_error("instance type", name, known)
+        return replace(unknown_name_error("instance type", name, known), hint=_hint(store, name))
     return (
         f"unknown instance type {quoted(name)}, and the real {store.region.provider} driver has no "
         f"default limit; {_how_to_define(name, '<limit>')}"
     )
+
+
+def _hint(store: Store, name: str) -> str:
+    hint = "define it in the cloud's `instance_types`"
+    for other in sorted(FILES.keys() - {store.region.provider}):
+        if name in provider(other).cloud.instance_types or provider(other).type_by_rule(name):
+            return f"{hint}, or set `provider: {other}` in `cloud` to use the real type"
+    return hint
 
 
 def _how_to_define(name: str, slots: int | str) -> str:

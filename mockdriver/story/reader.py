@@ -276,7 +276,7 @@ class StoryReader:
             problem = instance_types.unknown_type_error(self._store, name)
             # Also suggest the instance types that earlier steps have added.
             if not isinstance(problem, str):
-                problem = unknown_name_error("instance type", name, known)
+                problem = replace(problem, known=tuple(known))
             self._report.add(path, problem)
             return
         known[name] = None

@@ -19,6 +19,12 @@ MAX_ERRORS = 100
 """Validation stops after this many errors."""
 
 SHOWN_NAMES = 8
+"""How many names a message lists, if all of them would exceed _MAX_LIST_CHARACTERS."""
+_MAX_LIST_CHARACTERS = 400
+
+_SYNONYMS = {"nodes": "instances", "volumes": "disks"} | dict.fromkeys(
+    ("eni", "enis", "nic", "nics"), "network_interfaces"
+)
 
 Path = tuple[str | int, ...]
 """A location in the input: mapping keys and zero-based list indexes."""
@@ -36,14 +42,19 @@ class UnknownName:
     text: str
     name: str
     known: tuple[str, ...]
+    hint: str = ""
+    """Advice for a name that resembles no known one."""
 
     def __str__(self) -> str:
-        suggestion = nearest(self.name, self.known)
+        synonym = _SYNONYMS.get(self.name.lower())
+        suggestion = synonym if synonym in self.known else nearest(self.name, self.known)
         if suggestion is not None:
             return f"{self.text}, did you mean {quoted(suggestion)}?"
-        more = " …" if len(self.known) > SHOWN_NAMES else ""
-        shown = ", ".join(printable(item) for item in self.known[:SHOWN_NAMES])
-        return f"{self.text}; expected one of: {shown}{more}" if shown else self.text
+        shown = ", ".join(map(printable, self.known))
+        if len(shown) > _MAX_LIST_CHARACTERS and len(self.known) > SHOWN_NAMES:
+            shown = ", ".join(map(printable, self.known[:SHOWN_NAMES])) + " …"
+        choices = f"expected one of: {shown}" if shown else ""
+        return "; ".join(filter(None, (self.text, choices, self.hint)))
 
 
 Problem = tuple[Path, str | UnknownName]

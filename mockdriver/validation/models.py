@@ -14,6 +14,7 @@ from typing import Any, Literal, NamedTuple, TypeVar, Union, cast, get_args, get
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
 
+from mockdriver.message_text import quoted
 from mockdriver.validation.errors import (
     MAX_ERRORS,
     InvalidInput,
@@ -114,7 +115,7 @@ class Model(BaseModel):
                 # pydantic's error includes the rejected value but not the valid keys. Replace the
                 # value with an object that lists them, so that the message can suggest a key.
                 known = tuple(dict.fromkeys(spellings.values()))
-                result[key] = UnknownName("unknown key", key, known)
+                result[key] = UnknownName("unknown key", key, known, _nesting_hint(cls, key))
                 if len(result) > len(known) + MAX_ERRORS:
                     break
             elif key in keywords and isinstance(value, str):
@@ -124,9 +125,20 @@ class Model(BaseModel):
         return result
 
 
+def _nesting_hint(model: type[Model], key: str) -> str:
+    """Say where a key belongs, if it was written one level too high."""
+    for name, field in model.model_fields.items():
+        if _is_model(field.annotation) and fold(key) in _key_table(field.annotation).spellings:
+            return f"{quoted(key)} belongs under {quoted(name)}"
+    return ""
+
+
+def _is_model(type_: object) -> bool:
+    return isinstance(type_, type) and issubclass(type_, Model)
+
+
 def _is_list_of_models(type_: object) -> bool:
-    item = get_args(type_)[0] if get_origin(type_) is tuple else None
-    return isinstance(item, type) and issubclass(item, Model)
+    return get_origin(type_) is tuple and _is_model(get_args(type_)[0])
 
 
 def _is_below_error_limit(_: object) -> bool:

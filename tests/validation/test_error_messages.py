@@ -74,7 +74,7 @@ def test_the_nearest_known_name_is_found(name: str, known: list[str], expected: 
 
 
 def test_unknown_name_suggests_a_match_or_lists_known_names() -> None:
-    names = [f"name{n}" for n in range(25)]
+    names = [f"name{n}" for n in range(100)]
     assert unknown_name("thing", "name7x", names) == (
         'unknown thing "name7x", did you mean "name7"?'
     )

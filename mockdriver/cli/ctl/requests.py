@@ -17,13 +17,14 @@ from typing import Any, TypeAlias
 
 import click
 
-from mockdriver.cli.ctl.session import Session, setting
+from mockdriver.cli.ctl.session import Session, setting, with_example
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import quoted
 from mockdriver.validation.dropped_values import dropped_values, ignored
 from mockdriver.validation.errors import unknown_name
 from mockdriver.validation.id_fields import NODE, SNAPSHOT, VOLUME, kind_of
 from mockdriver.validation.proto_scalars import parse_scalar
+from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 Data = dict[str, Any]
 Method: TypeAlias = Any
@@ -45,7 +46,7 @@ def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) ->
     try:
         return ParseDict(data, method.request_type())
     except ParseError as error:
-        raise click.BadParameter(str(error)) from None
+        raise click.BadParameter(with_example(str(error))) from None
 
 
 def _parse_notations(message: Descriptor, data: Data) -> Data:
@@ -124,7 +125,9 @@ def _stages(request: Descriptor, args: Iterable[str], positional: Sequence[str])
             is_list = is_repeated(fields_of(request)[remaining[0]][1])
             _put(data, request, remaining[0] if is_list else remaining.pop(0), arg)
         else:
-            raise click.BadParameter(f"unexpected argument {quoted(arg)}; expected FIELD=VALUE")
+            is_code = "code" in fields_of(request) and code_name(arg) in STATUS_CODES
+            expected = f"code={arg}" if is_code and not arg.isdecimal() else "FIELD=VALUE"
+            raise click.BadParameter(f"unexpected argument {quoted(arg)}; expected {expected}")
         yield data
 
 

@@ -5,6 +5,7 @@ gRPC is imported only when a command runs, which keeps --help fast.
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -131,15 +132,21 @@ def connected() -> Iterator[Session]:
         session.close()
 
 
+def with_example(error: str) -> str:
+    """Add an example to an error about a volume capability, whose JSON is hard to guess."""
+    field = re.search("volume_capabilit(y|ies)", error)
+    example = '{"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}'
+    return f"{error.rstrip('.')}; for example, {field[0]}='{example}'" if field else error
+
+
 def _raise_command_error(failed: CallFailed) -> NoReturn:
     from mockdriver.client.errors import ControlError, unreachable_reason  # noqa: PLC0415 - see above
 
     code = failed.code.name
     if not isinstance(failed, ControlError):
         reason = unreachable_reason(failed.endpoint) if code == "UNAVAILABLE" else None
-        raise CommandError(
-            reason or f"{code}: {failed.message}", UNREACHABLE if reason else REJECTED
-        )
+        message = with_example(failed.message) if "required" in failed.message else failed.message
+        raise CommandError(reason or f"{code}: {message}", UNREACHABLE if reason else REJECTED)
     exit_codes = {"INVALID_ARGUMENT": USAGE, "DEADLINE_EXCEEDED": TIMED_OUT}
     raise CommandError(
         failed.message, exit_codes.get(code, REJECTED if failed.error else UNREACHABLE)

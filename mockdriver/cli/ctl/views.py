@@ -119,7 +119,7 @@ def _generic_view(response: Data) -> None:
     rest = {
         name: _text(value)
         for name, value in response.items()
-        if value and name not in lists and not (lists and name == "total")
+        if (value or name == "count") and name not in lists and not (lists and name == "total")
     }
     widest = max(map(len, rest), default=0)
     for name, value in rest.items():

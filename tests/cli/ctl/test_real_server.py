@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import signal
 import subprocess
 import sys
@@ -217,3 +218,15 @@ def test_deadline_option_limits_a_held_call(server: ServerHandle) -> None:
 
     assert (result.exit_code, "DEADLINE_EXCEEDED" in result.stderr) == (1, True)
     assert {call.args[1] for call in connect.call_args_list} == {0.05}
+
+
+def test_count_of_zero_is_printed(server):
+    assert run_ok(server, "call", "CountCalls", "CreateVolume").lines[0].split() == ["count", "0"]
+
+
+def test_error_for_a_missing_volume_capability_has_an_example_that_works(server):
+    error = ctl("call", "CreateVolume", "data", "--endpoint", str(server.path)).stderr
+
+    [example] = shlex.split(error.partition("for example, ")[2])
+
+    assert "volume_id=" in run_ok(server, "call", "CreateVolume", "data", example).stdout

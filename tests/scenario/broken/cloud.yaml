@@ -21,7 +21,7 @@ cloud:
 #> 8: cloud.instances[1].id: "" is not allowed; expected a non-empty string without control characters
 #> 36: cloud.instances[1].attached[3]: "b\n" is not allowed; expected a non-empty string without control characters
     - {ip: a, published: x, network_interfaces: 1.5}
-#> 8: cloud.instances[2].ip: unknown key; expected one of: id, type, zone, network_interfaces, boot_disk, attached, published, health …
+#> 8: cloud.instances[2].ip: unknown key; expected one of: id, type, zone, network_interfaces, boot_disk, attached, published, health, state, topology, count, count_from, zones
 #> 15: cloud.instances[2].published: "x" is not allowed; expected a count or a list of IDs
 #> 29: cloud.instances[2].network_interfaces: 1.5 is not allowed; expected an integer
     - {count: 0, count_from: 3}

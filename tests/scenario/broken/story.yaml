@@ -74,7 +74,7 @@ story:
   - add_instance: {id: i-b, type: smal, zone: y, image: debian}
 #> 29: story[31].add_instance.type: unknown instance type "smal", did you mean "small"?
 #> 41: story[31].add_instance.zone: unknown zone "y"; expected one of: z
-#> 50: story[31].add_instance.image: unknown argument "image"; expected one of: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published …
+#> 50: story[31].add_instance.image: unknown argument "image"; expected one of: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published, force, health, state, topology, no_topology
   - register: {node: i-b}
   - add_disk: {id: d, tags: [a], size_gib: big}
 #> 23: story[33].add_disk.tags: a list is not allowed; expected a mapping
@@ -83,7 +83,7 @@ story:
   - add_disk: {id: d, zone: y}
   # faults and calls
   - add_fault: {rpc: ControllerGetNodeInf, code: NOPE}
-#> 44: story[36].add_fault.code: "NOPE" is not a status code; expected one of: OK, CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED …
+#> 44: story[36].add_fault.code: "NOPE" is not a status code; expected one of: OK, CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED, FAILED_PRECONDITION, ABORTED, OUT_OF_RANGE, UNIMPLEMENTED, INTERNAL, UNAVAILABLE, DATA_LOSS, UNAUTHENTICATED
   - add_fault: {rpc: DeleteVolume, request: {volume: v}, code: ABORTED}
 #> 46: story[37].add_fault.request.volume: unknown DeleteVolumeRequest field "volume", did you mean "volume_id"?
   - hold: {barrier: a}
