@@ -15,12 +15,8 @@ from typing import Any
 
 from mockdriver import durations
 from mockdriver.control.services import DESCRIPTORS
-from mockdriver.descriptors import is_repeated
 from mockdriver.driver.rpcs import RPCS
-from mockdriver.story import control_verbs
-from mockdriver.story.model import CO_VERBS
 from mockdriver.story.schema import json_schema
-from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
 
@@ -28,10 +24,6 @@ DOCS = Path(__file__).resolve().parent.parent / "docs"
 SCHEMA = json_schema()
 
 _BACKGROUND_KEYS = ("wait", "as")
-_DOCUMENTED_MESSAGES = {
-    "Fault": "[fault keys](faults.md)",
-    "CallFilter": "[filter fields](journal.md#filters)",
-}
 _UNBOUNDED = 2**40
 _PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
 _TYPE_NAMES = {
@@ -83,53 +75,7 @@ def _control_rpcs() -> Iterable[tuple[str, ...]]:
         yield f"[`{name}`](../{service.file.name})", ", ".join(rpcs)
 
 
-def _co_verbs() -> Iterable[tuple[str, ...]]:
-    """Yield a header row, and the arguments of each CO verb, except the common `wait` and `as`."""
-    yield "Verb", "Arguments"
-    for verb, model in CO_VERBS.items():
-        keys = SCHEMA["$defs"][model.__name__]["properties"]
-        yield f"`{verb}`", _code_list(key for key in keys if key not in _BACKGROUND_KEYS)
-
-
-def _control_verbs() -> Iterable[tuple[str, ...]]:
-    """Yield a header row, and the arguments of the control API verbs, in the order of the protos.
-
-    The verbs of one service share a row if they have the same arguments.
-    """
-    rpcs = list(control_verbs.RPCS)
-    rpc_of = {verb: control_verbs.forms_of(verb)[0].rpc for verb in control_verbs.CONTROL_VERBS}
-    rows: dict[tuple[str, str], list[str]] = {}
-    for verb in sorted(rpc_of, key=lambda verb: rpcs.index(rpc_of[verb])):
-        service = control_verbs.RPCS[rpc_of[verb]].containing_service.name
-        arguments = ", ".join(dict.fromkeys(_arguments(verb)))
-        rows.setdefault((service, arguments), []).append(verb)
-    yield "Verbs", "Arguments"
-    for (_, arguments), verbs in rows.items():
-        yield _code_list(verbs), arguments or "None"
-
-
-def _arguments(verb: str) -> Iterable[str]:
-    """Yield a control API verb's arguments, with a link in place of each fault or filter field.
-
-    A message whose fields are arguments themselves, such as `quota`, is left out.
-    """
-    fields = control_verbs.arguments_of(verb)
-    flattened = {field.containing_type.name for field in fields.values() if field.containing_type}
-    for name, field in fields.items():
-        if field.message_type and field.message_type.name in flattened and not is_repeated(field):
-            continue
-        is_renamed = name != field.name
-        link = field.containing_type and _DOCUMENTED_MESSAGES.get(field.containing_type.name)
-        yield link if link and not is_renamed else f"`{name}`"
-    yield from (f"`{name}`" for name in EXTRA_ARGUMENTS.get(verb, ()))
-
-
-_LISTS = {
-    "RPCs": _rpcs,
-    "control RPCs": _control_rpcs,
-    "CO verbs": _co_verbs,
-    "control verbs": _control_verbs,
-}
+_LISTS = {"RPCs": _rpcs, "control RPCs": _control_rpcs}
 """The function that yields the rows of each table, by the text of its marker."""
 
 

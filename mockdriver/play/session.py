@@ -35,7 +35,8 @@ class StorySession:
 
     From `__enter__` to `__exit__`, the story counts as active work (see `Runtime.working`). So does
     each background step, which runs on a separate thread. A virtual clock therefore skips ahead
-    only when the story, its background steps and all of their calls are blocked.
+    only when the story, its background steps and all of their calls are blocked. If it skipped
+    between steps, a slow background attach would finish before the next one.
     """
 
     def __init__(self, target: StoryTarget, file: str = "scenario") -> None:

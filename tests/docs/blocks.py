@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
+RULE_EXAMPLES = "tests/docs/rule_examples.md"
 
 _FENCE = re.compile(r"(?P<indent> *)(?P<ticks>`{3,}|~{3,}) *(?P<info>[^`]*)")
 
@@ -42,7 +43,7 @@ class UnclosedFence(ValueError):
 
 def documents() -> list[str]:
     """Return the paths of all Markdown pages, relative to the project root."""
-    found = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
+    found = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / RULE_EXAMPLES]
     return sorted(str(path.relative_to(ROOT)) for path in found)
 
 

@@ -26,13 +26,22 @@ from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.metrics.metrics import METRICS
 from mockdriver.state.server_state import PARTS
-from mockdriver.story.model import CO_VERBS
+from mockdriver.story.control_verbs import FORMS, RPCS
 from mockdriver.story.reader import VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.status_codes import STATUS_CODES
-from tests.docs.blocks import ROOT, all_blocks, blocks_of, documents, parse, prose_of, text_of
+from tests.docs.blocks import (
+    ROOT,
+    RULE_EXAMPLES,
+    all_blocks,
+    blocks_of,
+    documents,
+    parse,
+    prose_of,
+    text_of,
+)
 from tests.docs.tables import Row, codes_in, tables
 from tests.docs.transcripts import commands_of
 from tools.document_tables import with_updated_tables
@@ -83,7 +92,6 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         ],
         [rpc.name for service in DESCRIPTORS.values() for rpc in service.methods],
     ),
-    "story verbs": (names_under(STORIES, "All verbs"), VERBS),
     "CO rules and warnings": (
         [line.removeprefix("### ") for _, line in prose_of(RULES) if line.startswith("### ")],
         [name.value for name in (*Rule, *Hazard, *OptionalCheck)],
@@ -117,9 +125,12 @@ def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(su
 
 @pytest.mark.parametrize("name", [name.value for name in (*Rule, *Hazard, *OptionalCheck)])
 def test_rule_or_warning_has_a_heading_an_explanation_and_a_short_example(name: str) -> None:
-    section = text_of(RULES).partition(f"\n### {name}\n\n")[2].partition("\n#")[0]
+    section, examples = (
+        text_of(page).partition(f"\n### {name}\n\n")[2].partition("\n#")[0]
+        for page in (RULES, RULE_EXAMPLES)
+    )
     explanation = re.split(r"CSI lines? \d|```", section)[0]
-    [example] = [block for block in parse(section, RULES) if block.language == "console"]
+    [example] = [block for block in parse(examples, RULE_EXAMPLES) if block.language == "console"]
     *steps, verify = commands_of(example)
     control_calls = tuple(
         f"call {rpc.name} " for service in DESCRIPTORS.values() for rpc in service.methods
@@ -143,8 +154,10 @@ def test_fault_keys_are_documented() -> None:
     assert {*keys, *(kind.rpartition(".")[2] for kind in detail_types())} <= {*codes_in(prose)}
 
 
-def test_co_verbs_and_shorthands_are_explained() -> None:
-    assert {*CO_VERBS, *EXTRA_ARGUMENTS} <= {*names_under(STORIES, "CO verbs", "Control API verbs")}
+def test_each_verb_that_is_not_a_plain_control_rpc_is_explained() -> None:
+    special = {*VERBS} - {*RPCS} | {*FORMS, *EXTRA_ARGUMENTS}
+
+    assert special <= {*names_under(STORIES, "CO verbs", "Control API verbs")} <= {*VERBS}
 
 
 def test_errors_are_documented_with_their_status_codes() -> None:

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from tests.docs.blocks import ROOT, Block, blocks_of
+from tests.docs.blocks import ROOT, RULE_EXAMPLES, Block, blocks_of
 from tests.serving import environment, serving
 from tools.go_programs import BINARIES, names, program
 
@@ -45,7 +45,7 @@ PAUSES = {
 }
 """Shell code to run after a command succeeds, by the start of that command."""
 
-PRELOADED = {"docs/rules.md"}
+PRELOADED = {RULE_EXAMPLES}
 """Pages that run `mockdriver ctl` too often to start a new interpreter each time."""
 
 
