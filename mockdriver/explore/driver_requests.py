@@ -1,5 +1,7 @@
 """Receives the requests with which the pytest and Go fixtures get their drivers.
 
+`explore` starts those drivers, so that it can check their journals after the test process exits.
+
 A fixture that finds MOCKDRIVER_RUN_SOCKET in its environment connects to that socket, sends a
 `Request` as one line of JSON, and reads one of these responses:
 

@@ -1,7 +1,8 @@
 """What the journal knows about all calls since it was cleared, including those that it has lost.
 
 A server stores the summary for the process that replaces it (see `state/evidence.py`). That
-process can then tell which verdicts its missing calls could change.
+process can then tell which verdicts its missing calls could change. Storing every call instead
+would slow each one down.
 """
 
 from __future__ import annotations

@@ -1,7 +1,9 @@
 """Targets that are ordinary directories or files (`--node-mounts directory`). Needs no privileges.
 
 Each target is marked with its volume ID in an extended attribute, so a restarted driver recognizes
-it. On file systems without extended attributes, the driver remembers the inode instead.
+it. On file systems without extended attributes, the driver remembers the inode instead. A separate
+list could be stale after a crash, a marker file would make the volume non-empty, and inode numbers
+are reused.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Records a volume's mounts next to its data, for processes that cannot see those mounts.
 
 A controller in a pod does not see the mounts of its agents. Each mount therefore has a file in the
-volume's `mounts` subdirectory, from before the mount is made until after it is removed.
+volume's `mounts` subdirectory, from before the mount is made until after it is removed. A lock
+would not survive a killed agent, and seeing the mounts themselves would require `hostPID`.
 
 A record can outlive its mount, for example if the agent is killed. Such a record is ignored by any
 process that can prove it stale (see `unverifiable`), and is deleted with the volume.

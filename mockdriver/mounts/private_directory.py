@@ -3,6 +3,8 @@
 Such a directory can contain a mount that a CO leaked, or the data of a volume that is still mounted
 elsewhere. `shutil.rmtree`, `TemporaryDirectory` and `rm -rf` would delete the volume's files in
 both cases. Mounts are looked up in the kernel's mount table, so those of a killed driver are found.
+`st_dev` would not reveal a bind mount of the same file system. The Go module runs this code through
+a hidden option of `serve`.
 """
 
 from __future__ import annotations
