@@ -66,7 +66,7 @@ class GroupedCommand(click.Command):
         extra = super().parse_args(ctx, args)
         if extra and not ctx.resilient_parsing:
             argument = printable(shlex.quote(extra[0]))
-            ctx.fail(f"unexpected argument {argument}; did you mean --scenario {argument}?")
+            ctx.fail(f"unexpected extra argument {argument}; did you mean --scenario {argument}?")
         return extra
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
