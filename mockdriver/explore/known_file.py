@@ -1,17 +1,20 @@
 """Reads and updates a file of known findings, which is a YAML list of `Entry`.
 
 People edit this file, so an update changes only the lines of the entries that it adds or removes.
+A round-trip YAML library would reformat the rest, and drop the comments after a removed entry.
 """
 
 from __future__ import annotations
 
 import fcntl
 import os
+import re
 import shutil
 import sys
 import textwrap
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,13 +23,16 @@ from pydantic import ValidationError
 
 from mockdriver.explore.known_findings import Entry, KnownFindings, Observation
 from mockdriver.message_text import quoted
-from mockdriver.scenario.document.source import read_text
+from mockdriver.scenario.document.source import position_at, read_text
 from mockdriver.validation.errors import ScenarioErrors, fatal_error, not_allowed, unknown_name
 
 _HEADER = """\
 # Known findings of `mockdriver explore`. With --known, only other findings fail.
 # Add a `reason` to an entry, or `intermittent: true` if it does not occur in every run.
 """
+
+_CONFLICT_MARKER = re.compile(r"^(<{7}|={7}|>{7})", re.MULTILINE)
+_DOCUMENT_END = re.compile(r"^(?=\.\.\.\s)|\Z", re.MULTILINE)
 
 _EXPECTED = {
     "bool_parsing": "true or false",
@@ -47,7 +53,7 @@ class Changes(NamedTuple):
 class _Item(NamedTuple):
     entry: Entry
     lines: range
-    """The indexes of the entry's lines in the file."""
+    """The indexes of the entry's lines in the file. Empty if it ends with an alias."""
 
 
 def read(path: Path) -> list[Entry]:
@@ -83,12 +89,12 @@ def update(path: Path, workload: str, observations: Sequence[Observation]) -> Ch
 
 
 def _is_annotated(item: _Item, lines: Sequence[str]) -> bool:
-    """Return whether an entry has a reason, a wildcard, or a comment in or just above it."""
+    """Return whether someone gave an entry a reason, a wildcard, an anchor or a comment."""
     start = item.lines.start
-    above = lines[start - 1] if start else ""
-    has_heading = above.lstrip().startswith("#") and above not in _HEADER
-    has_comment = has_heading or any("#" in lines[index] for index in item.lines)
-    return has_comment or bool(item.entry.reason) or item.entry.has_wildcard
+    above = lines[start - 1].strip() if start else ""
+    has_heading = above.startswith("#") and above not in _HEADER.splitlines()
+    is_plain = bool(item.lines) and not any(re.search("[#&*]", lines[n]) for n in item.lines)
+    return has_heading or not is_plain or bool(item.entry.reason) or item.entry.has_wildcard
 
 
 def _edited(
@@ -98,25 +104,30 @@ def _edited(
     added: Sequence[Entry],
     path: Path,
 ) -> str:
-    """Return the text without the items that are not kept, and with more entries at its end."""
+    """Return the text without the items that are not kept, and with more entries at its end.
+
+    Raises ScenarioErrors if that would lose a comment or change an entry.
+    """
+    newline = "\r\n" if lines[0].endswith("\r\n") else "\n"
     dropped = {index for item in items if item not in kept for index in item.lines}
+    dropped |= {index - 1 for index in dropped if not lines[index - 1].strip()}
     text = "".join(line for index, line in enumerate(lines) if index not in dropped)
+    body, ending = _DOCUMENT_END.split(text if text.endswith("\n") else text + newline, maxsplit=1)
     first_line = lines[items[0].lines.start] if items else ""
     indent = " " * (len(first_line) - len(first_line.lstrip(" ")))
-    addition = textwrap.indent(_dump(added), indent)
-    text = f"{text.rstrip()}\n{addition}".lstrip("\r\n")
-    if lines[0].endswith("\r\n"):
-        text = text.replace("\r\n", "\n").replace("\n", "\r\n")
+    appended = body + textwrap.indent(_dump(added), indent).replace("\n", newline) + ending
+    # Nothing can be appended to a list in flow style, as in JSON.
     entries = [*(item.entry for item in kept), *added]
-    try:
-        is_intact = [item.entry for item in _parse(text, path)] == entries
-    except ScenarioErrors:
-        is_intact = False
-    if is_intact:
-        return text
-    # The list is in flow style, as in JSON, or a removed entry had an anchor.
-    comments = [f"{line.strip()}\n" for line in lines if line.lstrip().startswith("#")]
-    return "".join(comments) + _dump(entries)
+    heading = takewhile(lambda line: line.lstrip()[:1] in ("", "#"), lines)
+    rewritten = "".join(heading) + _dump(entries).replace("\n", newline)
+    number_signs = "".join([*lines, _dump(added)]).count("#")
+    for result in (appended, rewritten):
+        with suppress(ScenarioErrors):
+            has_entries = [item.entry for item in _parse(result, path)] == entries
+            if has_entries and result.count("#") == number_signs:
+                return result.lstrip("\r\n")
+    problem = 'cannot be updated without losing its comments; start each entry with "- faults:"'
+    raise fatal_error(str(path), problem)
 
 
 def _dump(entries: Sequence[Entry]) -> str:
@@ -156,6 +167,9 @@ def _text(path: Path) -> str:
 
 
 def _parse(text: str, path: Path) -> list[_Item]:
+    if marker := _CONFLICT_MARKER.search(text):
+        problem = "unresolved merge conflict; keep the entries of both sides, except duplicates"
+        raise fatal_error(str(path), problem, position_at(text, marker.start()))
     # Scenario files have a stricter reader, which would reject the punctuation of a pasted reason.
     try:
         root = yaml.compose(text, yaml.BaseLoader)

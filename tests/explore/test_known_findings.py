@@ -12,6 +12,7 @@ import yaml
 from mockdriver.explore import known_file
 from mockdriver.explore.known_findings import Observation, RunName
 from mockdriver.explore.problems import Category, Problem
+from mockdriver.validation.errors import ScenarioErrors
 from tests.explore import orchestrator
 
 LEAKY = "orchestrator new-name-on-retry"
@@ -181,6 +182,7 @@ def test_update_keeps_what_people_wrote(tmp_path, newline):
         json.dumps([{"faults": "A:1:lost", "problems": "leak A", "reason": "why"}]),
         "  - faults: A:1:lost\n    problems: leak A\n    reason: why",
         "---\n- {faults: A:1:lost, problems: leak A, reason: why}\n...\n",
+        '# Ours.\n[{faults: "A:1:lost", problems: leak A, reason: why}]',
     ],
 )
 def test_update_handles_other_layouts(tmp_path, text):
@@ -190,6 +192,37 @@ def test_update_handles_other_layouts(tmp_path, text):
 
     entries = [(entry.faults, entry.reason) for entry in known_file.read(path)]
     assert entries == [(("A:1:lost",), "why"), (("B:1:lost",), "")]
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "  reason: |\n    no final newline",
+        "  reason: >\n    a trailing space \n",
+        "  reason: |+ # kept\n    blank lines\n\n\n",
+        "  reason: see issue #123\n... # the end\n# after the end\n",
+        "- fault: B:1:lost  # an alias\n  problems: *p\n",
+        "- fault: B:1:lost\n  problems: &q [hang]\n- fault: D:1:lost\n  problems: *q\n",
+    ],
+)
+def test_update_only_adds_lines_to_an_annotated_file(tmp_path, ending):
+    text = f"- fault: A:1:lost  # only on the old backend\n  problems: &p [hang]\n{ending}"
+    (path := tmp_path / FILE).write_text(text)
+
+    known_file.update(path, "", [observed("B:1:lost"), observed("C:1:lost", "C")])
+
+    before, after = path.read_text().split("\n- faults:\n  - C:1:lost\n  problems:\n  - leak C\n")
+    assert (before + after).splitlines() == text.splitlines()
+
+
+def test_update_that_would_lose_a_comment_is_refused(tmp_path):
+    text = '[\n  {faults: "A:1:lost", problems: hang},  # why\n]\n'
+    (path := tmp_path / FILE).write_text(text)
+
+    with pytest.raises(ScenarioErrors, match="without losing its comments"):
+        known_file.update(path, "", [observed("B:1:lost", "B")])
+
+    assert path.read_text() == text
 
 
 def test_parallel_explorations_can_update_one_file(tmp_path):
@@ -216,6 +249,7 @@ def test_parallel_explorations_can_update_one_file(tmp_path):
         ("- faults: *:1:lost", "quote a value that starts with *"),
         ("- faults: &a [*a]", "invalid YAML"),
         ("[" * 5000, "nested too deeply"),
+        (f"{ENTRY}<<<<<<< HEAD\n=======\n>>>>>>> b\n", ":3:1: file: unresolved merge conflict"),
         ("\0", "invalid YAML"),
     ],
     ids=lambda value: value[:20],
