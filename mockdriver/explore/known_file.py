@@ -123,11 +123,16 @@ def _edited(
     number_signs = "".join([*lines, _dump(added)]).count("#")
     for result in (appended, rewritten):
         with suppress(ScenarioErrors):
-            has_entries = [item.entry for item in _parse(result, path)] == entries
-            if has_entries and result.count("#") == number_signs:
+            written = [_trimmed(item.entry) for item in _parse(result, path)]
+            if written == list(map(_trimmed, entries)) and result.count("#") == number_signs:
                 return result.lstrip("\r\n")
     problem = 'cannot be updated without losing its comments; start each entry with "- faults:"'
     raise fatal_error(str(path), problem)
+
+
+def _trimmed(entry: Entry) -> Entry:
+    """Drop the line breaks that a reason in block style gains when an entry follows it."""
+    return entry.model_copy(update={"reason": entry.reason.rstrip()})
 
 
 def _dump(entries: Sequence[Entry]) -> str:

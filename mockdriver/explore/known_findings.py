@@ -51,7 +51,7 @@ class Entry(BaseModel):
     faults: Annotated[tuple[Annotated[str, AfterValidator(_fault)], ...], *_OneOrMore]
     problems: Annotated[tuple[Annotated[str, AfterValidator(_problem)], ...], *_OneOrMore]
     intermittent: bool = False
-    reason: Annotated[str, AfterValidator(lambda text: text.rstrip())] = ""
+    reason: str = ""
 
     @property
     def has_wildcard(self) -> bool:
