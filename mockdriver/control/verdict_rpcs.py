@@ -9,6 +9,8 @@ from google.protobuf.message import Message
 from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
+from mockdriver.control.messages import message
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
 from mockdriver.message_text import plural
@@ -33,14 +35,10 @@ class VerdictRpcs:
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
     ) -> pb.VerifyRulesResponse:
-        tolerated = _tolerated(request)
+        tolerated = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
-        reported = merge(
-            item
-            for item in tallies
-            if not {item.rule, item.former_rule, item.deviation} & tolerated
-        )
+        reported = merge(_reported(tallies, tolerated))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -54,6 +52,7 @@ class VerdictRpcs:
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
+            occurrences=self._occurrences(tallies, tolerated, request.list_after),
         )
 
     def ExpectNoLeaks(
@@ -90,6 +89,19 @@ class VerdictRpcs:
     def _has_calls(self) -> bool:
         """Return whether this process or an earlier one served a call since the last clearing."""
         return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
+
+    def _occurrences(
+        self, tallies: list[Violations], tolerated: set[str], after: int
+    ) -> list[pb.Occurrence]:
+        # Only `tallies` has the findings that later calls can still withdraw.
+        findings = [*tallies, *self._journal.latest_findings.copy()] if after else []
+        unique = {(item.sequence, item.rule): item for item in _reported(findings[::-1], tolerated)}
+        occurrences = (
+            message(pb.Occurrence, item, name=rule)
+            for (sequence, rule), item in sorted(unique.items())
+            if sequence > after
+        )
+        return while_fitting(occurrences, MAX_RESPONSE_BYTES)
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:
@@ -135,6 +147,12 @@ class VerdictRpcs:
         if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
             return ""
         return self._journal.outside_window(after)
+
+
+def _reported(findings: list[Violations], tolerated: set[str]) -> list[Violations]:
+    return [
+        item for item in findings if not {item.rule, item.former_rule, item.deviation} & tolerated
+    ]
 
 
 def _enabled(request: pb.VerifyRulesRequest) -> set[str]:

@@ -78,6 +78,7 @@ def act(
     """
     fault, entry, operation_error = acting.fault, caller.entry, None
     if fault.name not in entry.faults:  # List a fault once, even if it fires twice.
+        entry.applied_faults = (*entry.applied_faults, fault)
         entry.faults = (*entry.faults, fault.name or "")
     if fault.acts_after:
         if fault.actions(ActionKind.WAIT) or fault.no_answer or fault.error == "Throttled":

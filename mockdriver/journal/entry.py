@@ -10,6 +10,7 @@ from google.protobuf.message import DecodeError, Message
 
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import field_paths
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.journal.deadline import Deadline
 from mockdriver.journal.redaction import to_redacted_dict
 
@@ -73,6 +74,8 @@ class Entry:
     duration_seconds: float = field(default=0.0, init=False)
     faults: tuple[str, ...] = field(default=(), init=False)
     """The names of the faults that triggered on this call."""
+    applied_faults: tuple[FaultModel, ...] = field(default=(), init=False)
+    """Those faults, as they were at the time."""
     notes: tuple[str, ...] = field(default=(), init=False)
     """Spec violations by the CO, each written as `rule: description`."""
     warnings: tuple[str, ...] = field(default=(), init=False)

@@ -91,6 +91,8 @@ class Journal:
 
         Each value is the sequence number of the newest call at that time.
         """
+        self.latest_findings = deque[Violations](maxlen=DEFAULT_CAPACITY)
+        """What `count` has received, before it is added up. Read a copy."""
         self._in_flight = 0
         # Copy-on-write, so that subscribers can be woken outside the lock without a copy.
         self._subscribers: tuple[CallContext, ...] = ()
@@ -196,6 +198,7 @@ class Journal:
         """Add findings to the totals, without showing them on a call."""
         with self._lock:
             self._summary.add_finding(tally)
+            self.latest_findings.append(tally)
 
     def set_provisional(self, findings: Iterable[Violations]) -> None:
         """Name the findings that can still be withdrawn, so that a restart does not lose them."""
@@ -290,6 +293,7 @@ class Journal:
             self._older.clear()
             self._summary.clear(entry.rpc for entry in entries if not entry.ended)
             self.unread = {}
+            self.latest_findings.clear()
             return len(entries) - len(carried_over)
 
     def start_over(self, newest: int) -> bool:

@@ -6,6 +6,7 @@ import json
 import re
 from typing import Any
 
+from mockdriver.faults.fault_model import ActionKind, FaultModel
 from mockdriver.journal.deadline import NO_DEADLINE_SECONDS
 from mockdriver.journal.entry import Entry
 from mockdriver.runtime.utc import timestamp
@@ -36,6 +37,7 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "code_number": call.code_number,
         "message": call.message,
         "faults": list(call.faults),
+        "applied_faults": list(map(_applied, call.applied_faults)) if call.faults else [],
         "calls_in_flight": call.calls_in_flight,
         "cloud_calls": [
             cloud_call._asdict()
@@ -51,6 +53,17 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "deadline_seconds": round(timeout_seconds, 3)
         if timeout_seconds < NO_DEADLINE_SECONDS
         else 0,
+    }
+
+
+def _applied(fault: FaultModel) -> dict[str, Any]:
+    return {
+        "name": fault.name,
+        "actions": [key for kind in ActionKind for key in fault.actions(kind)],
+        "after": fault.acts_after,
+        "in_cloud": fault.cloud_api is not None,
+        "by_position": fault.calls is not None or fault.probability is not None,
+        "delay_seconds": fault.delay_seconds,
     }
 
 
