@@ -121,6 +121,7 @@ NAMES: Mapping[str, str] = {
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
     "driver.mounts.safe_path.closing": "mounts.file_descriptors.closing",
     "driver.mounts.volumes_directory.is_claimed": "mounts.claim_file.is_claimed",
+    "explore.plan.displaces_own_fault": "explore.own_faults.displaces_own_fault",
     "explore.runner.MAX_SAVED_CALLS": "explore.observer.MAX_SAVED_CALLS",
     "explore.run.UsesFixtures": "explore.deprecated.UsesFixtures",
     **{

@@ -2,19 +2,43 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 
 from mockdriver.client import Call
 from mockdriver.explore.kinds import run_name
-from mockdriver.explore.rpcs import EXPLORED_RPCS
+from mockdriver.explore.rpcs import EXPLORED_RPCS, LOOKUP_RPCS
 from mockdriver.explore.run import Run
 
 _SUBJECT_FIELDS = ("name", "volume_id", "snapshot_id", "group_snapshot_id", "node_id")
+
+_ID_FIELDS = {
+    "volume": "volume_id",
+    "snapshot": "snapshot_id",
+    "group_snapshot": "group_snapshot_id",
+}
 
 
 def subject(call: Call) -> str:
     """Return the name or ID of the volume, snapshot or node that a call is about, or ""."""
     return next((str(call.request[key]) for key in _SUBJECT_FIELDS if key in call.request), "")
+
+
+def node(call: Call) -> str:
+    return call.node_id or str(call.request.get("node_id", ""))
+
+
+def target(call: Call) -> tuple[str, str, str]:
+    """Return what a request has in common with its retries, even if the CO changes them."""
+    return call.rpc, subject(call), node(call)
+
+
+def created_ids(call: Call) -> Iterator[str]:
+    """Yield the IDs in the response of a call that creates volumes or snapshots."""
+    for kind, field in _ID_FIELDS.items():
+        resource = call.response.get(kind, {})
+        members = [member.get("snapshot_id") for member in resource.get("snapshots", ())]
+        yield from filter(None, [resource.get(field), *members])
 
 
 def shape(call: Call) -> tuple[str, ...]:
@@ -36,26 +60,34 @@ def stable_fault_name(run: Run) -> str:
     """
     if run.injection is None or not run.faulted:
         return run_name(run.injection)
-    position = _operation_number(run.faulted[0], run.calls)
-    return str(run.injection._replace(position=position or run.injection.position))
+    position = operation_numbers(run.calls).get(run.faulted[0].sequence, run.injection.position)
+    return str(run.injection._replace(position=position))
 
 
-def _operation_number(chosen: Call, calls: Sequence[Call]) -> int:
-    """Return the position of a call in its RPC, where a repeat shares that of the original.
+def operation_numbers(calls: Sequence[Call]) -> dict[int, int]:
+    """Return each call's position in its RPC, by sequence number, without counting repeats.
 
-    A repeat equals the previous request about the same subject. Returns 0 for an unknown call.
+    A repeat equals the previous request about the same subject, and asks for nothing new. A lookup
+    after a successful one asks for newer data, and a create after a delete for a new resource.
     """
-    operations = 0
-    previous: dict[str, tuple[Call, int]] = {}
+    operations = Counter[str]()
+    numbers: dict[int, int] = {}
+    previous: dict[str, Call] = {}
+    names: dict[str, str] = {}
     for call in (call for call in calls if call.rpc in EXPLORED_RPCS):
-        earlier, number = previous.get(subject(call), (None, 0))
-        if earlier is None or _content(earlier) != _content(call):
-            operations += call.rpc == chosen.rpc
-            number = operations
-        if call.sequence == chosen.sequence:
-            return number
-        previous[subject(call)] = call, number
-    return 0
+        key = subject(call) or node(call)
+        if (earlier := previous.pop(key, None)) and _content(earlier) == _content(call):
+            numbers[call.sequence] = numbers[earlier.sequence]
+        else:
+            operations[call.rpc] += 1
+            numbers[call.sequence] = operations[call.rpc]
+        previous.pop(node(call), None)
+        names |= dict.fromkeys(created_ids(call), key)
+        if call.rpc.startswith("Delete"):
+            previous.pop(names.get(key, key), None)
+        if call.rpc not in LOOKUP_RPCS or call.code != "OK" or call.timed_out:
+            previous[key] = call
+    return numbers
 
 
 def _content(call: Call) -> object:

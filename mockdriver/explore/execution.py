@@ -8,6 +8,7 @@ from datetime import UTC
 
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1 import journal_pb2
+from mockdriver.explore.call_identity import node
 from mockdriver.explore.cloud_changes import filled_node
 from mockdriver.explore.command import Exit, Process, started
 from mockdriver.explore.driver_requests import DriverRequests
@@ -176,7 +177,7 @@ def _held_variables(call: Call) -> dict[str, str]:
     values = {
         "RPC": call.rpc,
         "CALL": str(call.sequence),
-        "NODE": call.node_id or request.get("node_id", ""),
+        "NODE": node(call),
         "VOLUME": request.get("name", "") if call.rpc == "CreateVolume" else volume,
     }
     # An environment variable cannot contain NUL.

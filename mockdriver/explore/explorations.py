@@ -19,7 +19,7 @@ from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
-from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner
+from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner, SharedRunner
 from mockdriver.message_text import printable
 from mockdriver.runtime import Event
 from mockdriver.testing import StartFailed
@@ -54,10 +54,8 @@ class Explorations:
 
         @contextmanager
         def open_runner(stop: Event) -> Iterator[Runner]:
-            with (
-                connect() as driver,
-                closing(CommandRunner(driver, self._settings, stop)) as runner,
-            ):
+            create = SharedRunner if self._settings.is_shared else CommandRunner
+            with connect() as driver, closing(create(driver, self._settings, stop)) as runner:
                 yield runner
 
         explorer = Explorer(self._plan, self._show_progress)

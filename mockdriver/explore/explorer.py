@@ -16,7 +16,8 @@ from mockdriver.explore.call_identity import shape, stable_fault_name
 from mockdriver.explore.kinds import Injection, run_name
 from mockdriver.explore.known_findings import RunName
 from mockdriver.explore.output import first_few
-from mockdriver.explore.plan import Plan, displaces_own_fault, require_calls
+from mockdriver.explore.own_faults import displaces_own_fault
+from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.problems import Problem, explain
 from mockdriver.explore.report import Cause, Group, Outcome, Report, Result
@@ -136,7 +137,7 @@ class Explorer:
         entries = self._plan.known.entries(self._name(None))
         unreliable = [text for entry in entries if entry.intermittent for text in entry.problems]
         problems = self._plan.criteria.problems(run, baseline, unreliable)
-        if not problems or 0 < self._total <= number:
+        if not problems or self._is_confirmation(number):
             return _Judged(number, run.injection, run, problems)
         details = explain(problems, run, baseline)
         return _Judged(number, run.injection, run, problems, details, runner.evidence(run, details))
@@ -153,7 +154,7 @@ class Explorer:
     def _record(self, judged: _Judged) -> None:
         """Add a run to the report, or replace one that has received late calls."""
         results, number = self.report.results, judged.number
-        if number >= self._total:
+        if self._is_confirmation(number):
             self._reruns[number] = judged.problems
             return
         if number == len(results):
@@ -213,6 +214,9 @@ class Explorer:
                 del self.report.groups[group.cause]
                 self._saved.remove(group.directory, result.injection)
 
+    def _is_confirmation(self, number: int) -> bool:
+        return number in self._reruns
+
     def _name(self, injection: Injection | None) -> RunName:
         return RunName(self._test, run_name(injection), run_name(injection))
 
@@ -222,7 +226,9 @@ class Explorer:
             for group in self.report.groups.values():
                 group.confirmed = group.injections.count(group.injections[0]) > 1
         elif findings := dict(enumerate(self.report.groups_with("finding"), self._total)):
-            self._show_progress(f"Confirming {plural(len(findings), 'finding')}")
+            found = plural(sum(len(group.injections) for group in findings.values()), "finding")
+            self._show_progress(f"Confirming {found} with {plural(len(findings), 'more run')}")
+            self._reruns = dict.fromkeys(findings, ())
             self._run_all(pool, [(n, group.injections[0]) for n, group in findings.items()])
             for number, group in findings.items():
                 group.confirmed = tuple(self._reruns[number]) == group.cause.problems

@@ -57,6 +57,17 @@ class Kind:
     """Whether the user's command injects this kind itself, into something other than an RPC."""
     extra_seconds: float = 0.0
     """How much longer the command may run, because the fault makes it wait."""
+    needs_deadline: bool = False
+    """Whether it applies only to a call with a deadline of at most `extra_seconds`."""
+
+    @property
+    def is_error(self) -> bool:
+        """Whether the chosen call fails, so that the CO has to repeat it."""
+        return "code" in self.first
+
+    @property
+    def acts_after(self) -> bool:
+        return self.first.get("when") == "after"
 
     @property
     def family(self) -> str:
@@ -113,6 +124,7 @@ _THOROUGH = (
         may_fail=True,
         may_leak="after-failure",
         extra_seconds=LONGEST_DEADLINE_SECONDS,
+        needs_deadline=True,
     ),
     Kind(
         "full-node",

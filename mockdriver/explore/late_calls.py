@@ -11,19 +11,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from mockdriver.client import Call
-from mockdriver.explore.call_identity import subject
+from mockdriver.explore.call_identity import created_ids, subject
 from mockdriver.explore.run import Run
 
 REMEMBERED_RUNS = 50
 
 _GENERATED_NAME = re.compile(r"[0-9a-f]{6}", re.IGNORECASE)
 """Matches a name with a UID or a timestamp. Any run can use a plain name such as `data` again."""
-
-_ID_FIELDS = {
-    "volume": "volume_id",
-    "snapshot": "snapshot_id",
-    "group_snapshot": "group_snapshot_id",
-}
 
 
 class RunHistory:
@@ -33,6 +27,9 @@ class RunHistory:
         self._runs: dict[int, Run] = {}
         self._owners: dict[str, int] = {}
         """The run that created each name and ID."""
+
+    def __contains__(self, number: int) -> bool:
+        return number in self._runs
 
     def add(self, number: int, run: Run) -> dict[int, Run]:
         """Return the earlier runs that gain late calls from `run`, and then `run` without them."""
@@ -79,17 +76,15 @@ def _created(calls: Iterable[Call]) -> Iterator[str]:
     for call in (call for call in calls if call.rpc.startswith("Create")):
         if _GENERATED_NAME.search(name := subject(call)):
             yield name
-        for kind, field in _ID_FIELDS.items():
-            resource = call.response.get(kind, {})
-            members = [member.get("snapshot_id") for member in resource.get("snapshots", ())]
-            yield from filter(None, [resource.get(field), *members])
+        yield from created_ids(call)
 
 
 def _move(calls: Sequence[Call], source: Run, target: Run) -> tuple[Run, Run]:
     """Return both runs after moving calls, with the problems that they caused."""
     moved = {call.sequence for call in calls}
-    violations = source.violations & _names(text for call in calls for text in call.notes)
-    warnings = source.warnings & _names(text for call in calls for text in call.warnings)
+    late = [item for item in source.occurrences if item.sequence in moved]
+    own = [item for item in source.occurrences if item.sequence not in moved]
+    late_names, own_names = (Counter(item.name for item in items) for items in (late, own))
     faulted = [call for call in source.faulted if call.sequence not in moved]
     return (
         source._replace(
@@ -97,18 +92,15 @@ def _move(calls: Sequence[Call], source: Run, target: Run) -> tuple[Run, Run]:
             faulted=faulted,
             was_reached=source.was_reached and bool(faulted or not source.faulted),
             leaks=[leak for leak in source.leaks if leak.sequence not in moved],
-            violations=source.violations - violations,
-            warnings=source.warnings - warnings,
+            violations=source.violations & own_names,
+            warnings=source.warnings & own_names,
+            occurrences=own,
         ),
         target._replace(
             calls=[*target.calls, *calls],
             leaks=[*target.leaks, *(leak for leak in source.leaks if leak.sequence in moved)],
-            violations=target.violations + violations,
-            warnings=target.warnings + warnings,
+            violations=target.violations + (source.violations & late_names),
+            warnings=target.warnings + (source.warnings & late_names),
+            occurrences=[*target.occurrences, *late],
         ),
     )
-
-
-def _names(texts: Iterable[str]) -> Counter[str]:
-    """Count the violations or warnings of calls, which the journal writes as `name: text`."""
-    return Counter(text.partition(":")[0] for text in texts)

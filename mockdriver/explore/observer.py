@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from mockdriver.client import Call, ControlClient
 from mockdriver.client.timeline import Timeline, relevant_timelines
@@ -13,9 +13,9 @@ from mockdriver.durations import format_duration
 from mockdriver.explore.command import Exit
 from mockdriver.explore.execution import raise_if_stopped
 from mockdriver.explore.kinds import Injection
+from mockdriver.explore.own_faults import decided_outcome
 from mockdriver.explore.rpcs import LOOKUP_RPCS, RPCS
 from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings
-from mockdriver.journal.violations import OptionalCheck
 from mockdriver.runtime import Event, WallRuntime
 
 MAX_SAVED_CALLS = 10_000
@@ -58,7 +58,7 @@ class Observer:
 
         `leaks` were found when `seen` was the last call. Those of later calls are added.
         """
-        after, before, rules = self.after, self._rules, self._verify_rules()
+        after, before, rules = self.after, self._rules, self._verify_rules(self.after)
         listed = self._control.journal.ListCalls(
             filter=journal_pb2.CallFilter(after=after), limit=MAX_SAVED_CALLS
         )
@@ -66,23 +66,23 @@ class Observer:
         self._rules, self.after = rules, calls[-1].sequence if calls else after
         if self.after > seen:
             leaks = [*leaks, *(leak for leak in self._leaks(seen).leaks if leak not in leaks)]
-        warnings = Counter(rules.reported_warnings) - Counter(before.reported_warnings)
-        optional = [name.value for name in OptionalCheck if warnings.pop(name, 0)]
-        is_injected = injection is not None and not injection.kind.is_custom
+        faulted = [call for call in calls if any(map(self._is_injected, call.faults))]
+        others = (call for call in calls if not any(map(self._is_injected, call.faults)))
         return Run(
             injection=injection,
             exit=exit,
             after=after,
             calls=calls,
-            faulted=[call for call in calls if any(map(self._is_injected, call.faults))],
-            taken=self._taken(calls),
-            was_reached=is_injected and self._has_fired(after),
+            faulted=faulted,
+            taken=list(filter(decided_outcome, others)),
+            was_reached=self._has_fired(after) and injection is not None,
             held=None,
             check=None,
             leaks=leaks,
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
-            warnings=warnings,
-            optional_warnings={name: _describe(name, rules, before) for name in optional},
+            warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
+            optional_warnings={},
+            occurrences=rules.occurrences or list(_noted(calls)),
         )
 
     def last_sequence(self) -> int:
@@ -120,14 +120,15 @@ class Observer:
             raise ExploreError(f"the command must not reset the driver: {response.problem}")
         return response
 
-    def _verify_rules(self) -> journal_pb2.VerifyRulesResponse:
+    def _verify_rules(self, list_after: int = 0) -> journal_pb2.VerifyRulesResponse:
         settings = self._settings
         ignore = [name for name in settings.ignore if name not in LEAK_KINDS]
         return self._control.journal.VerifyRules(
-            ignore=ignore, preset=settings.preset, enable=settings.enable
+            ignore=ignore, preset=settings.preset, enable=settings.enable, list_after=list_after
         )
 
     def _has_fired(self, after: int) -> bool:
+        """Return whether the fault acted. Raises ExploreError if a restart has lost calls."""
         with_fault = journal_pb2.CallFilter(after=after, fault=self._fault_name)
         response = self._control.journal.CountCalls(filter=with_fault)
         if response.cleared:
@@ -138,24 +139,6 @@ class Observer:
 
     def _is_injected(self, fault: str) -> bool:
         return fault in (self._fault_name, f"{self._fault_name}-later")
-
-    def _taken(self, calls: Sequence[Call]) -> list[Call]:
-        """Return the calls that other faults failed or held.
-
-        A scenario may add latency to every call, which must not keep them from being explored.
-        Neither does a hold of a cloud API, which acts in addition to a fault of the RPC.
-        """
-        others = [call for call in calls if not all(map(self._is_injected, call.faults))]
-        if not others:
-            return []
-        faults = self._control.faults.ListFaults().faults
-        holds = {fault.name for fault in faults if fault.hold and fault.rpc}
-        return [
-            call
-            for call in others
-            if not any(map(self._is_injected, call.faults))
-            and (call.code != "OK" or not holds.isdisjoint(call.faults))
-        ]
 
     def _without_own_events(self, timeline: Timeline) -> Timeline:
         """Drop the control calls that set up and ended the run. A call still shows its fault."""
@@ -171,9 +154,10 @@ class Observer:
         return timeline
 
 
-def _describe(
-    warning: str, rules: journal_pb2.VerifyRulesResponse, before: journal_pb2.VerifyRulesResponse
-) -> str:
-    """Describe the warning of an optional check. The driver remembers only its first occurrence."""
-    text = next((line for line in rules.warnings if line.startswith(f"{warning}:")), warning)
-    return f"{text}; that call preceded this run" if warning in before.reported_warnings else text
+def _noted(calls: Sequence[Call]) -> Iterator[journal_pb2.Occurrence]:
+    """Yield the violations and warnings that calls show. A driver before 0.5.0 lists no others."""
+    for call in calls:
+        for name, _, text in (note.partition(": ") for note in (*call.notes, *call.warnings)):
+            yield journal_pb2.Occurrence(
+                name=name, sequence=call.sequence, rpc=call.rpc, detail=text
+            )

@@ -7,12 +7,15 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from mockdriver.deprecated import forward_names
 from mockdriver.explore import report_directory
-from mockdriver.explore.kinds import DEFAULT_KINDS, LONGEST_DEADLINE_SECONDS, Injection, Kind
+from mockdriver.explore.kinds import DEFAULT_KINDS, Injection, Kind
 from mockdriver.explore.known_findings import KnownFindings
 from mockdriver.explore.problems import Criteria
 from mockdriver.explore.run import ExploreError, NothingToInject, Run
 from mockdriver.explore.selection import parse_custom
+
+forward_names(globals())
 
 
 @dataclass(frozen=True)
@@ -67,24 +70,9 @@ class Plan:
 
 
 def _applies(kind: Kind, rpc: str, position: int, deadline_seconds: float) -> bool:
-    if kind.name == "expired" and not 0 < deadline_seconds <= LONGEST_DEADLINE_SECONDS:
+    if kind.needs_deadline and not 0 < deadline_seconds <= kind.extra_seconds:
         return False
     return rpc in kind.rpcs and (position == 1 or not kind.every_call)
-
-
-def displaces_own_fault(injection: Injection, baseline: Run) -> bool:
-    """Return whether an injection would keep a fault of the test from acting as intended.
-
-    Only one fault acts on a call, and the others do not count that call. So the injection must not
-    take a call of the test's fault. If it does not make the CO repeat its call, it must not come
-    before one either, because the test's fault would then move to another call.
-    """
-    calls = [call for call in baseline.calls if call.rpc == injection.rpc]
-    taken = {call.sequence for call in baseline.taken}
-    positions = [number for number, call in enumerate(calls, 1) if call.sequence in taken]
-    if "code" in injection.kind.first:
-        return injection.position in positions
-    return any(injection.position <= position for position in positions)
 
 
 def require_calls(patterns: Collection[str], called_rpcs: Collection[str]) -> None:

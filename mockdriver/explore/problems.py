@@ -9,12 +9,11 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from itertools import islice
 from typing import NamedTuple
 
-from mockdriver.client import Call
 from mockdriver.control.v1.journal_pb2 import Leak
-from mockdriver.explore.call_identity import subject
+from mockdriver.explore import own_faults
+from mockdriver.explore.call_identity import subject, target
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.rpcs import EXPLORED_RPCS, TEARDOWN_RPCS
 from mockdriver.explore.run import Run
@@ -23,9 +22,6 @@ from mockdriver.message_text import printable
 
 _SHOWN_CHECK_LINES = 5
 _SHOWN_OCCURRENCES = 5
-
-_SURVIVABLE_FAILURES = 2
-"""How many failed calls of one RPC any CO should survive."""
 
 
 class Category(StrEnum):
@@ -83,33 +79,31 @@ class Criteria:
 
         `unreliable` names problems that the baseline has only sometimes. They excuse nothing.
         """
-        counts = self._count(run, baseline)
+        counts = Counter(self._located(run, baseline))
         if baseline is not None:
-            usual = self._count(baseline, None)
-            counts -= Counter({item: n for item, n in usual.items() if str(item) not in unreliable})
-        elif not self.thorough:
-            counts -= _warnings(run)
+            usual = self._located(baseline, None)
+            counts -= Counter((item, rpc) for item, rpc in usual if str(item) not in unreliable)
+        ignored = {*self.ignored, *(() if baseline or self.thorough else Hazard)}
+        if not _could_clean_up(run):  # A test that gives up removes the directory of its targets.
+            ignored.add(OptionalCheck.REMOVED_TARGET)
         return sorted(
             problem
-            for problem, count in counts.items()
-            if problem.category is Category.REPORTED or set(problem).isdisjoint(self.ignored)
-            for _ in range(_without_retries(problem, count, run))
+            for problem, _ in counts.elements()
+            if problem.category is Category.REPORTED or ignored.isdisjoint(problem)
         )
 
-    def _count(self, run: Run, baseline: Run | None) -> Counter[Problem]:
-        counts = Counter(_leak_problem(leak, run, baseline) for leak in _blamable_leaks(run))
-        counts.update({Problem(Category.VIOLATION, rule): n for rule, n in run.violations.items()})
-        counts.update(_warnings(run))
-        # Count each once. Otherwise every retry by a CO without deadlines would be a new problem.
-        counts.update(Problem(Category.WARNING, name) for name in run.optional_warnings)
-        if not _could_clean_up(run):  # A test that gives up removes the directory of its targets.
-            del counts[Problem(Category.WARNING, OptionalCheck.REMOVED_TARGET)]
-        counts.update(Problem(Category.REPORTED, problem.name) for problem in run.reported)
+    def _located(self, run: Run, baseline: Run | None) -> Iterator[tuple[Problem, str]]:
+        """Yield each problem, with the RPC at which the driver noticed it, or ""."""
+        yield from _once_for_each_target(Category.VIOLATION, run.violations, run)
+        yield from _once_for_each_target(Category.WARNING, run.warnings, run)
+        others = [_leak_problem(leak, run, baseline) for leak in _blamable_leaks(run)]
+        others += [Problem(Category.WARNING, name) for name in run.optional_warnings]
+        others += [Problem(Category.REPORTED, problem.name) for problem in run.reported]
         if run.check is not None and run.check.code != 0:
-            counts[Problem(Category.CHECK, str(run.check.code or "hang"))] = 1
+            others.append(Problem(Category.CHECK, str(run.check.code or "hang")))
         if ending := self._ending(run):
-            counts[Problem(ending)] = 1
-        return counts
+            others.append(Problem(ending))
+        yield from ((problem, "") for problem in others)
 
     def _ending(self, run: Run) -> Category | None:
         code, injection = run.exit.code, run.injection
@@ -121,33 +115,22 @@ class Criteria:
         if run.exit.crashed or (code < 0 and not may_be_killed):
             return Category.CRASH
         if injection is None or (
-            run.was_reached and injection.is_survivable and not _is_compounded(run)
+            run.was_reached and injection.is_survivable and not own_faults.is_compounded(run)
         ):
             return Category.FAILURE
         return None
 
 
-def _warnings(run: Run) -> Counter[Problem]:
-    return Counter({Problem(Category.WARNING, name): n for name, n in run.warnings.items()})
-
-
-def _without_retries(problem: Problem, count: int, run: Run) -> int:
-    """Count a violation or warning once for each operation, however often the CO retried it."""
-    operations = {
-        (call.rpc, subject(call), call.node_id or call.request.get("node_id"))
-        for call, _ in _texts(problem, run)
-    }
-    return min(count, len(operations) or count)
-
-
-def _is_compounded(run: Run) -> bool:
-    """Return whether the test's own faults made the injected one worse than a CO must survive."""
-    rpc = run.injection.rpc if run.injection else ""
-    own, injected = (
-        sum(call.rpc == rpc and call.code != "OK" for call in calls)
-        for calls in (run.taken, run.faulted)
-    )
-    return own > 0 and own + injected > _SURVIVABLE_FAILURES
+def _once_for_each_target(
+    category: Category, names: Collection[str], run: Run
+) -> Iterator[tuple[Problem, str]]:
+    """Count a violation or warning once for each request, however often the CO retried it."""
+    targets = {call.sequence: target(call) for call in run.calls}
+    for name in names:
+        found = {targets.get(item.sequence) for item in run.occurrences if item.name == name}
+        # After a tight loop, the journal may no longer have any of the calls.
+        for rpc in [rpc for rpc, *_ in filter(None, found)] or [""]:
+            yield Problem(category, name), rpc
 
 
 def _could_clean_up(run: Run) -> bool:
@@ -155,33 +138,25 @@ def _could_clean_up(run: Run) -> bool:
     if run.exit.code is None:
         return False
     last = next((call for call in reversed(run.calls) if call.rpc in EXPLORED_RPCS), None)
-    if last and last in run.taken and last.rpc in TEARDOWN_RPCS and last.code != "OK":
+    if run.exit.code and last and last in run.taken and last.rpc in TEARDOWN_RPCS:
         return False
     injection = run.injection
     if injection is None or not run.was_reached or injection.rpc not in TEARDOWN_RPCS:
         return True
-    may_leak = "always" if _is_compounded(run) else injection.kind.may_leak
+    may_leak = "always" if own_faults.is_compounded(run) else injection.kind.may_leak
     return may_leak == "never" or (may_leak == "after-failure" and run.exit.code == 0)
 
 
 def _blamable_leaks(run: Run) -> list[Leak]:
-    """Return the leaks, except those that a fault forced on the CO.
+    """Return the leaks, except those that a fault or the timeout forced on the CO.
 
-    If the test's own fault failed the CO's last attempt to create or remove a resource, then the
-    test has arranged for that resource to remain.
+    An obstructed teardown does not explain a resource whose ID the CO never learned.
     """
-    if not run.leaks or not _could_clean_up(run):
+    if run.exit.code is None:
         return []
-    last = {subject(call): call for call in run.calls if call.rpc in EXPLORED_RPCS}
-    failed = {call.sequence for call in run.taken if call.code != "OK"}
-
-    def was_arranged(leak: Leak) -> bool:
-        call = last.get(leak.id) or last.get(leak.name or leak.id)
-        if call is None or call.sequence not in failed:
-            return False
-        return call.rpc in TEARDOWN_RPCS or (call.rpc == leak.rpc and _id_is_unknown(leak))
-
-    return [leak for leak in run.leaks if not was_arranged(leak)]
+    leaks = run.leaks if _could_clean_up(run) else filter(_id_is_unknown, run.leaks)
+    obstacles = own_faults.obstacles(run)
+    return [leak for leak in leaks if not any(own_faults.keeps(call, leak) for call in obstacles)]
 
 
 def _id_is_unknown(leak: Leak) -> bool:
@@ -228,9 +203,7 @@ def explain(problems: Sequence[Problem], run: Run, baseline: Run | None) -> list
     """Describe each problem, and then the call that was held, if any."""
     details = []
     for problem in dict.fromkeys(problems):
-        # Leaks and reported problems are each about another object. The others repeat one text.
-        is_object = problem.category in (Category.LEAK, Category.UNRETURNED_ID, Category.REPORTED)
-        texts = list(islice(_occurrences(problem, run, baseline), None if is_object else 1))
+        texts = list(_occurrences(problem, run, baseline))
         details += [f"{problem.category}: {printable(text)}" for text in texts[:_SHOWN_OCCURRENCES]]
         if len(texts) > _SHOWN_OCCURRENCES:
             details[-1] += f"; and {len(texts) - _SHOWN_OCCURRENCES} more"
@@ -255,22 +228,16 @@ def _occurrences(problem: Problem, run: Run, baseline: Run | None) -> Iterator[s
             last_lines = " | ".join(run.check.output.strip().splitlines()[-_SHOWN_CHECK_LINES:])
             yield f"the check {run.check}" + (f": {last_lines}" if last_lines else "")
         case Category.CRASH | Category.FAILURE:
-            for call in run.faulted:
-                yield f"the command {run.exit}; the fault was at call {call.sequence}, {call.rpc}"
-            yield f"the command {run.exit}"
+            where = [f"; the fault was at call {c.sequence}, {c.rpc}" for c in run.faulted[:1]]
+            yield "".join([f"the command {run.exit}", *where])
         case Category.HANG:
             last = ", ".join(f"call {call.sequence}, {call.rpc}" for call in run.calls[-1:])
             yield f"the command {run.exit}; last: {last or 'no call'}"
         case _:
-            for call, text in _texts(problem, run):
-                yield f"call {call.sequence}, {call.rpc}: {text}"
-            yield run.optional_warnings.get(problem.subject, problem.subject)
-
-
-def _texts(problem: Problem, run: Run) -> Iterator[tuple[Call, str]]:
-    """Yield the calls that have a violation or a warning, each with the driver's description."""
-    if problem.category in (Category.VIOLATION, Category.WARNING):
-        for call in run.calls:
-            for text in call.notes if problem.category is Category.VIOLATION else call.warnings:
-                if text.startswith(f"{problem.subject}:"):
-                    yield call, text
+            by_rpc: dict[str, str] = {}
+            for item in (item for item in run.occurrences if item.name == problem.subject):
+                text = f"call {item.sequence}, {item.rpc}: {item.name}: {item.detail}"
+                by_rpc.setdefault(item.rpc, text)
+            yield from by_rpc.values() or [
+                run.optional_warnings.get(problem.subject, problem.subject)
+            ]

@@ -13,14 +13,16 @@ SETUP_RPCS = (
     "ControllerExpandVolume",
     "NodeExpandVolume",
 )
-TEARDOWN_RPCS = (
-    "DeleteVolumeGroupSnapshot",
-    "DeleteSnapshot",
-    "NodeUnpublishVolume",
-    "NodeUnstageVolume",
-    "ControllerUnpublishVolume",
-    "DeleteVolume",
-)
+UNDONE_BY = {
+    "CreateVolumeGroupSnapshot": "DeleteVolumeGroupSnapshot",
+    "CreateSnapshot": "DeleteSnapshot",
+    "NodePublishVolume": "NodeUnpublishVolume",
+    "NodeStageVolume": "NodeUnstageVolume",
+    "ControllerPublishVolume": "ControllerUnpublishVolume",
+    "CreateVolume": "DeleteVolume",
+}
+TEARDOWN_RPCS = tuple(UNDONE_BY.values())
+"""In the order in which a CO calls them."""
 RPCS = (*SETUP_RPCS, *TEARDOWN_RPCS)
 """All RPCs that get errors. Probe, capability and statistics RPCs get none: COs poll them."""
 

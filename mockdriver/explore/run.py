@@ -13,7 +13,7 @@ from mockdriver.control.v1 import journal_pb2
 from mockdriver.deprecated import forward_names
 from mockdriver.explore.command import Exit
 from mockdriver.explore.kinds import Injection
-from mockdriver.explore.report_directory import Reported
+from mockdriver.explore.report_directory import ReportDirectory, Reported
 
 forward_names(globals())
 
@@ -76,7 +76,7 @@ class Run(NamedTuple):
     faulted: Sequence[Call]
     """The calls that the injection acted on."""
     taken: Sequence[Call]
-    """The calls that a fault of the test or its scenario failed or held."""
+    """The calls whose outcome a fault of the test or its scenario decided."""
     was_reached: bool
     held: Held | None
     check: Exit | None
@@ -84,7 +84,7 @@ class Run(NamedTuple):
     violations: Counter[str]
     warnings: Counter[str]
     optional_warnings: dict[str, str]
-    """The warnings of the optional checks, by name, each with a description of an occurrence."""
+    """The warnings of `ignored_responses`, by name, each with a description."""
     reported: Sequence[Reported] = ()
     """The problems that the user's commands reported."""
     custom_faults: Sequence[str] = ()
@@ -93,3 +93,7 @@ class Run(NamedTuple):
     """The tests that used a fixture. A Go test maps to the directory of its package."""
     scenario: str | None = None
     """A shared driver's state when the run started, as a scenario."""
+    occurrences: Sequence[journal_pb2.Occurrence] = ()
+    """The calls that have the `violations` and `warnings`."""
+    report: ReportDirectory | None = None
+    """Where the run's commands saved their evidence."""

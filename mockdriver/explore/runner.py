@@ -25,7 +25,7 @@ from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import ExploreError, Run, Settings, Timeout
 from mockdriver.explore.saved_runs import RunFiles
 from mockdriver.message_text import printable
-from mockdriver.mounts.private_directory import unmount_volumes
+from mockdriver.mounts.private_directory import remove_private_directory, unmount_volumes
 from mockdriver.runtime import Event, WallRuntime
 
 forward_names(globals())
@@ -63,7 +63,6 @@ class Runner(ABC):
         # A shared driver may still have faults from other explorations, so the name must be unique.
         self._fault_name = f"explore-{WallRuntime().id}" if settings.is_shared else "explore"
         self._latest_run = ExitStack()
-        self._history = RunHistory()
 
     def close(self) -> None:
         self._latest_run.close()
@@ -73,27 +72,23 @@ class Runner(ABC):
 
         Returns the run under its number, after any earlier runs that received late calls.
         """
-        self.close()
+        self._latest_run.close()
         self._requests = self._latest_run.enter_context(DriverRequests(self._test))
-        self._report = ReportDirectory(self._requests.directory / "report")
+        self._report = ReportDirectory(self._report_path(number))
         with owned_directory() as directory:
             variables = _run_variables(injection, directory) | self._report.variables
             try:
-                run = self._with_report(self._run(injection, timeout, variables))
+                run = self._run(injection, timeout, variables)
             finally:
                 if self._driver is not None and self._driver.directory is not None:
                     unmount_volumes(self._driver.directory)
         if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
             run.optional_warnings.update(detector.warnings(run.calls))
-        return self._history.add(number, run) if self._settings.is_shared else {number: run}
+        return {number: run}
 
     def wait_for_late_calls(self) -> dict[int, Run]:
         """Return the earlier runs that receive late calls while no command runs."""
-        if not self._settings.is_shared or not self._settings.settle_seconds:
-            return {}
-        leaks = self._observer.settle(LAST_QUIET_SECONDS)
-        idle = self._observer.finish(None, Exit(0, "", 0), leaks, self._observer.last_sequence())
-        return self._history.add_late_calls(idle)
+        return {}
 
     def call_counts(self, run: Run) -> dict[str, int]:
         """Return how often the latest run called each RPC that can be explored."""
@@ -103,7 +98,7 @@ class Runner(ABC):
         return bool(self._report.evidence())
 
     def evidence(self, run: Run, details: Sequence[str]) -> RunFiles:
-        """Return the files to save for the latest run, whose problems `details` describes."""
+        """Return the files to save for a run, whose problems `details` describes."""
         texts = {
             "calls.txt": "".join(f"{printable(str(call))}\n" for call in run.calls),
             "timeline.txt": f"{self._observer.timelines(run, details)}\n",
@@ -114,7 +109,8 @@ class Runner(ABC):
             "scenario.yaml": self._starting_state(run),
         }
         files = {name: text.encode() for name, text in texts.items() if text is not None}
-        return files | {f"evidence/{name}": data for name, data in self._report.evidence().items()}
+        saved = run.report.evidence() if run.report else {}
+        return files | {f"evidence/{name}": data for name, data in saved.items()}
 
     @property
     def _control(self) -> ControlClient:
@@ -124,6 +120,9 @@ class Runner(ABC):
     @abstractmethod
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
         """Get a driver, call `_watch_driver`, and call `_observe` inside `_prepared`."""
+
+    def _report_path(self, number: int) -> Path:
+        return self._requests.directory / "report"
 
     def _watch_driver(self) -> None:
         self._observer = Observer(self._control, self._settings, self._fault_name, self._stop)
@@ -161,17 +160,21 @@ class Runner(ABC):
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
         run = self._observer.finish(injection, exit, leaks, seen)
+        was_reached = run.was_reached
         if injection is not None and injection.kind.holds:
-            run = run._replace(was_reached=execution.held is not None)
-        return run._replace(held=execution.held, check=check, tests=self._requests.tests)
-
-    def _with_report(self, run: Run) -> Run:
-        """Add what the user's commands wrote to the report directory."""
-        if run.injection is not None and run.injection.kind.is_custom:
-            run = run._replace(was_reached=self._report.was_reached())
+            was_reached = execution.held is not None
+        elif injection is not None and injection.kind.is_custom:
+            was_reached = self._report.was_reached()
         try:
-            faults = self._report.faults() if run.injection is None else []
-            return run._replace(reported=self._report.problems(), custom_faults=faults)
+            return run._replace(
+                was_reached=was_reached,
+                held=execution.held,
+                check=check,
+                tests=self._requests.tests,
+                reported=self._report.problems(),
+                custom_faults=self._report.faults() if injection is None else [],
+                report=self._report,
+            )
         except ValueError as error:
             raise ExploreError(str(error)) from None
 
@@ -214,6 +217,39 @@ class CommandRunner(Runner):
             scenario = self._export(injection) if is_shared else None
             process = execution.start(self._settings.command)
             return self._observe(execution, process, injection)._replace(scenario=scenario)
+
+
+class SharedRunner(CommandRunner):
+    """Uses a running driver, on which a late call can add a problem to an earlier run.
+
+    The report directory of a run remains for as long as that can happen.
+    """
+
+    def __init__(self, driver: ExploredDriver, settings: Settings, stop: Event) -> None:
+        super().__init__(driver, settings, stop)
+        self._history = RunHistory()
+        self._all_runs = ExitStack()
+        self._reports = self._all_runs.enter_context(owned_directory())
+
+    def close(self) -> None:
+        with self._all_runs:
+            super().close()
+
+    def run(self, number: int, injection: Injection | None, timeout: Timeout) -> dict[int, Run]:
+        for path in self._reports.glob("*/report"):
+            if int(path.parent.name) not in self._history:
+                remove_private_directory(path.parent)
+        return self._history.add(number, super().run(number, injection, timeout)[number])
+
+    def wait_for_late_calls(self) -> dict[int, Run]:
+        if not self._settings.settle_seconds:
+            return {}
+        leaks = self._observer.settle(LAST_QUIET_SECONDS)
+        idle = self._observer.finish(None, Exit(0, "", 0), leaks, self._observer.last_sequence())
+        return self._history.add_late_calls(idle)
+
+    def _report_path(self, number: int) -> Path:
+        return self._reports / str(number) / "report"
 
 
 def _run_variables(injection: Injection | None, directory: Path) -> dict[str, str]:

@@ -88,7 +88,7 @@ class Catalog:
             ):
                 kind = self._kind(name)
                 # An error can be injected into any RPC, even one for which it is not planned.
-                allowed = RPCS if "code" in kind.first else kind.rpcs
+                allowed = RPCS if kind.is_error else kind.rpcs
                 if rpc not in allowed:
                     raise ValueError(f"{quoted(text)}: {name} applies only to {', '.join(allowed)}")
                 return Injection(rpc, int(position), kind)

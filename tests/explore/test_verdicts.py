@@ -3,13 +3,17 @@
 import time
 from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import grpc
 import pytest
 
 from mockdriver.explore import explorer, output, plan, runner
+from mockdriver.explore.kinds import KINDS, Injection
+from mockdriver.explore.own_faults import displaces_own_fault
 from tests.explore import orchestrator
 from tests.explore.orchestrator import ACCESS, NODE, Code, Orchestrator
+from tests.waiting import wait_until
 
 REVIEW = "--thorough --strict --ignore unreturned-id"
 
@@ -119,6 +123,90 @@ def test_resource_that_the_tests_own_fault_keeps_is_no_leak(explore_json, mockdr
 
 
 @pytest.mark.parametrize(
+    ("fault", "explored"),
+    [
+        ({"hold": "race"}, "refused"),
+        ({"hold": "race", "when": "after"}, "refused lost"),
+        ({"reply": {"max_volumes_per_node": 5}}, "refused lost outage full-node"),
+        ({"delay": "250ms"}, "refused lost outage full-node"),
+        ({"delay": "1ms"}, "refused lost outage slow full-node"),
+        ({"code": "OK"}, ""),
+    ],
+    ids=str,
+)
+def test_injection_leaves_a_removed_fault_of_the_test_its_effect(mockdriver, fault, explored):
+    rpc = "ControllerGetNodeInfo"
+    mockdriver.csi.controller.ControllerGetNodeInfo(**NODE)
+    mockdriver.fail(rpc, name="own", **fault)
+    lookup = mockdriver.csi.controller.ControllerGetNodeInfo.begin(**NODE)
+    wait_until(lambda: mockdriver.calls(fault="own").count, "the fault")
+    mockdriver.control.faults.DeleteFault(name="own")
+    lookup.result()
+    baseline = SimpleNamespace(calls=mockdriver.calls(rpc).list())
+    kinds = ["refused", "lost", "outage", "slow", "full-node"]
+
+    def allowed(position):
+        injections = [Injection(rpc, position, KINDS[name]) for name in kinds]
+        return [item.kind.name for item in injections if not displaces_own_fault(item, baseline)]
+
+    assert (allowed(1), allowed(2)) == (kinds, explored.split())
+
+
+@pytest.mark.parametrize(
+    ("fault", "leaks"),
+    [
+        ({"code": "INTERNAL"}, ["ControllerPublishVolume", "CreateVolume"]),
+        ({"delay": "1ms"}, ["ControllerPublishVolume", "CreateVolume", "CreateVolume"]),
+    ],
+)
+def test_own_fault_on_the_last_call_excuses_only_what_it_keeps(
+    explore_json, mockdriver, workload, fault, leaks
+):
+    def delete_without_detaching(co):
+        co.create(name="forgotten")
+        co.attach(volume := co.create())
+        co.undo.clear()
+        mockdriver.fail("DeleteVolume", **fault)
+        with suppress(grpc.RpcError):
+            co.send("DeleteVolume", volume_id=volume.volume_id)
+
+    workload(delete_without_detaching)
+
+    assert problems(explore_json("--max-runs 0")) == [f"leak {rpc}" for rpc in leaks]
+
+
+def test_own_errors_do_not_excuse_giving_up_on_a_later_request(explore_json, mockdriver, workload):
+    def refresh_without_retrying(co):
+        mockdriver.fail("ControllerGetNodeInfo", code="INTERNAL", times=2)
+        co.node_info()
+        co.send("ControllerGetNodeInfo", **NODE)
+
+    workload(refresh_without_retrying)
+
+    assert problems(explore_json(f"{REVIEW} --only ControllerGetNodeInfo:4:refused")) == ["failure"]
+
+
+def test_optional_warning_counts_once_for_each_request(explore_json, workload):
+    workload(lambda co: co.create())
+
+    report = explore_json(f"{REVIEW} --only CreateVolume:1:twice", "orchestrator no-deadline")
+
+    assert outcomes(report) == ["finding", "passed"]
+    assert problems(report) == ["warning no-deadline"] * 2
+    assert "DeleteVolume: no-deadline" in report["findings"][0]["details"][1]
+
+
+def test_calls_that_are_lost_under_a_custom_fault_are_an_error(explore_json, mockdriver, workload):
+    endings = iter([lambda: None, mockdriver.control.journal.ClearCalls])
+    workload(lambda co: (co.node_info(), next(endings)()))
+
+    report = explore_json("--custom-kind crash --only driver:1:crash")
+
+    assert report["exit_code"] == 2
+    assert "cleared" in report["error"]
+
+
+@pytest.mark.parametrize(
     ("options", "exit_code"), [("--strict", 0), ("--thorough", 0), (REVIEW, 1)]
 )
 def test_warning_without_faults_fails_a_thorough_review(explore_json, workload, options, exit_code):
@@ -212,14 +300,14 @@ def test_different_actions_are_not_grouped(explore_json):
 
 @pytest.mark.extended
 def test_slow_command_that_still_makes_calls_is_no_hang(explore_json, workload, monkeypatch):
-    def slow_down_after_first_run(co):
-        for _ in range(2):
-            time.sleep(pause.pop() if pause else 0)
+    def create_two_volumes(co):
+        for seconds in next(pauses_of_each_run):
+            time.sleep(seconds)
             co.create()
-        pause[:] = [2.5, 1.0]
 
-    pause = []
-    workload(slow_down_after_first_run)
+    # The second run exceeds its three seconds, but its first call has earned it five more.
+    pauses_of_each_run = iter([(0, 0), (1.0, 2.5)])
+    workload(create_two_volumes)
     monkeypatch.setattr(explorer, "Timeout", lambda _, **flags: runner.Timeout(3, **flags))
 
     assert outcomes(explore_json("--only CreateVolume:9:lost")) == ["passed", "not-reached"]
@@ -256,10 +344,14 @@ class TestLateCalls:
         names = []
         workload(recreate_the_second_volume)
 
-        report = explore("--only CreateVolume:1:lost --only CreateVolume:1:refused")
+        log = "--check 'echo $MOCKDRIVER_RUN_FAULT >\"$MOCKDRIVER_RUN_REPORT/evidence/log\"'"
+
+        report = explore(f"--only CreateVolume:1:lost --only CreateVolume:1:refused {log}")
 
         assert outcomes(report) == ["passed", "finding", "passed"]
-        assert names[1] in Path(report["findings"][0]["directory"], "calls.txt").read_text()
+        saved = Path(report["findings"][0]["directory"])
+        assert names[1] in (saved / "calls.txt").read_text()
+        assert (saved / "evidence/log").read_text() == "CreateVolume:1:lost\n"
 
     @pytest.mark.parametrize("name", ["data", "pvc-abc123"])
     def test_name_that_every_run_uses_is_not_late(self, explore, workload, name):
@@ -273,8 +365,8 @@ class TestLateCalls:
             mockdriver.csi.controller.CreateVolume(name=name, volume_capabilities=[ACCESS])
             return wait(self)
 
-        wait = runner.Runner.wait_for_late_calls
-        monkeypatch.setattr(runner.Runner, "wait_for_late_calls", call_late)
+        wait = runner.SharedRunner.wait_for_late_calls
+        monkeypatch.setattr(runner.SharedRunner, "wait_for_late_calls", call_late)
 
         assert problems(explore("--max-runs 0 --settle 10ms")) == ["leak CreateVolume"]
 
