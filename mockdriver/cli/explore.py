@@ -23,10 +23,10 @@ from mockdriver.cli.output_files import Files, open_junit, require_distinct, sce
 from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.durations import format_duration
-from mockdriver.explore import known_file, output, saved_runs
+from mockdriver.explore import known_file, output, saved_runs, stale_entries
 from mockdriver.explore.explorations import Explorations
 from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
-from mockdriver.explore.known_findings import KnownFindings, Observation, Outdated
+from mockdriver.explore.known_findings import KnownFindings, Observation
 from mockdriver.explore.leftovers import removed_if_killed
 from mockdriver.explore.plan import Plan
 from mockdriver.explore.problems import IGNORABLE, Criteria
@@ -34,7 +34,7 @@ from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, Settings
 from mockdriver.explore.runner import ExploredDriver
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
-from mockdriver.message_text import plural
+from mockdriver.message_text import plural, printable
 from mockdriver.validation.errors import ScenarioErrors, not_allowed
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
@@ -306,7 +306,8 @@ def _explore(options: dict[str, Any]) -> int:
         error, exit_code = f"internal error: {failure!r}", CANNOT_EXPLORE
     reports, reproduce = explorations.reports, partial(_reproduce, options)
     observations = [item for report in reports for item in report.observations()]
-    _print_reports(reports, plan.known.outdated(observations), error, options["format"], reproduce)
+    stale = stale_entries.review(plan.known, reports, explorations.tests, options["custom_kind"])
+    _print_reports(reports, stale, error, options["format"], reproduce)
     cases = [case for report in reports for case in output.junit_cases(report, reproduce)]
     cases += [junit.Case("exploration", "error", error)] if error else []
     write_junit({"mockdriver explore": cases})
@@ -426,18 +427,23 @@ def _driver(options: dict[str, Any]) -> Iterator[ExploredDriver]:
 
 def _print_reports(
     reports: Sequence[Report],
-    outdated: Sequence[Outdated],
+    stale: stale_entries.Review,
     error: str,
     format: str,
     reproduce: output.Reproduce,
 ) -> None:
     if format == "json":
-        click.echo(
-            json.dumps(output.to_dict(reports, outdated, reproduce) | {"error": error}, indent=2)
-        )
-    else:
-        for line in (*output.text_lines(reports, reproduce), *output.outdated_lines(outdated)):
-            click.echo(line)
+        data = output.to_dict(reports, stale.outdated, reproduce)
+        data |= {"unused": output.outdated_dicts(stale.unused), "warnings": stale.warnings}
+        click.echo(json.dumps(data | {"error": error}, indent=2))
+        return
+    for line in (
+        *output.text_lines(reports, reproduce),
+        *(printable(line) for text in stale.warnings for line in f"Warning: {text}".split("\n")),
+        *output.outdated_lines(stale.unused, "Intermittent or shared allowance that no run used:"),
+        *output.outdated_lines(stale.outdated),
+    ):
+        click.echo(line)
 
 
 def _reproduce(options: dict[str, Any], test: str | None, injection: Injection | None) -> str:

@@ -60,11 +60,18 @@ def stable_fault_name(run: Run) -> str:
     """
     if run.injection is None or not run.faulted:
         return run_name(run.injection)
-    position = operation_numbers(run.calls).get(run.faulted[0].sequence, run.injection.position)
+    position = _operation_numbers(run.calls).get(run.faulted[0].sequence, run.injection.position)
     return str(run.injection._replace(position=position))
 
 
-def operation_numbers(calls: Sequence[Call]) -> dict[int, int]:
+def places(run: Run) -> set[str]:
+    """Return the stable names of the faults that a run could get, without their kinds."""
+    numbers = _operation_numbers(run.calls)
+    names = {f"{call.rpc}:{n}" for call in run.calls if (n := numbers.get(call.sequence))}
+    return names | {fault.rpartition(":")[0] for fault in run.custom_faults}
+
+
+def _operation_numbers(calls: Sequence[Call]) -> dict[int, int]:
     """Return each call's position in its RPC, by sequence number, without counting repeats.
 
     A repeat equals the previous request about the same subject, and asks for nothing new. A lookup

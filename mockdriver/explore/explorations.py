@@ -44,6 +44,8 @@ class Explorations:
         """Whether a Go test's command is not replaced. It may already be a test binary."""
         self.reports: list[Report] = []
         """The results so far, which remain available if an exploration is interrupted."""
+        self.tests = [""]
+        """The names of the command's tests, or only "" if it uses no fixture."""
 
     def explore(self, connect: Connect, driver_flags: Sequence[str]) -> None:
         """Explore the command with the driver that `connect` provides, or else its tests.
@@ -74,6 +76,7 @@ class Explorations:
             raise ExploreError(
                 f"{driver_flags[0]} does not apply, because the command starts its own drivers"
             )
+        self.tests = list(discovery.tests)
         with self._go_binaries:
             self._explore_tests(dict(sorted(discovery.tests.items())))
 

@@ -12,7 +12,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.explore.call_identity import shape, stable_fault_name
+from mockdriver.explore.call_identity import places, shape, stable_fault_name
 from mockdriver.explore.kinds import Injection, run_name
 from mockdriver.explore.known_findings import RunName
 from mockdriver.explore.output import first_few
@@ -83,6 +83,7 @@ class Explorer:
         """
         plan, report = self._plan, self.report
         report.called_rpcs = {rpc for rpc, count in discovery.call_counts.items() if count}
+        report.places = places(self._baseline)
         if report.test is None and not plan.only:  # One of several tests need not call every RPC.
             require_calls(plan.rpcs, report.called_rpcs)
         injections = plan.injections(self._baseline, discovery.call_counts)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import glob
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
+from fnmatch import fnmatchcase
 from typing import Annotated, Any, NamedTuple
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
@@ -85,16 +87,20 @@ class Outdated(NamedTuple):
     fault: str
     problems: list[str]
 
+    @property
+    def run(self) -> str:
+        return f"{self.entry.test} {self.fault}".strip()
+
 
 class KnownFindings:
     """The entries that apply to one workload."""
 
     def __init__(self, entries: Iterable[Entry] = (), workload: str = "") -> None:
-        self._workload = workload
-        self._entries = [entry for entry in entries if _matches(entry.workload, workload)]
+        self.workload = workload
+        self.all_entries = [entry for entry in entries if matches(entry.workload, workload)]
 
     def entries(self, run: RunName) -> list[Entry]:
-        return [entry for entry in self._entries if _selects(entry, entry.faults, run)]
+        return [entry for entry in self.all_entries if _selects(entry, entry.faults, run)]
 
     def new_problems(self, run: RunName, problems: Sequence[Problem]) -> list[Problem]:
         """Return the problems that the entries do not allow. Several entries add up."""
@@ -106,21 +112,40 @@ class KnownFindings:
                 new.append(problem)
         return new
 
-    def outdated(self, observations: Sequence[Observation]) -> list[Outdated]:
-        """Return what was run and did not occur.
+    def unused(self, observations: Sequence[Observation]) -> list[Outdated]:
+        """Return the allowance that no run needed, for each fault of an entry that was run.
 
-        An entry for several workloads is never outdated, because it may occur in another one.
+        A problem uses only one entry, the most specific, so a duplicate remains unused.
         """
-        outdated = []
-        for entry in self._entries:
-            if entry.intermittent or entry.workload != self._workload:
-                continue
+        unused = []
+        runs = [(item.name, Counter(map(str, item.problems))) for item in observations]
+        for entry in sorted(self.all_entries, key=lambda e: (e.intermittent, e.has_wildcard)):
+            allowed = Counter(entry.problems)
             for fault in entry.faults:
-                runs = [item for item in observations if _selects(entry, [fault], item.name)]
-                missing = Counter(entry.problems) - _most(item.problems for item in runs)
-                if runs and missing:
-                    outdated.append(Outdated(entry, fault, list(missing)))
-        return outdated
+                found = [left for name, left in runs if _selects(entry, [fault], name)]
+                if found and (spare := allowed - _most(left.elements() for left in found)):
+                    unused.append(Outdated(entry, fault, list(spare.elements())))
+            runs = [
+                (name, left - allowed if _selects(entry, entry.faults, name) else left)
+                for name, left in runs
+            ]
+        return unused
+
+    def outdated(self, observations: Sequence[Observation]) -> list[Outdated]:
+        """Return the unused allowance that no other run or workload can be expected to need."""
+        return [
+            item
+            for item in self.unused(observations)
+            if not item.entry.intermittent and item.entry.workload == self.workload
+        ]
+
+    def not_run(self, observations: Sequence[Observation]) -> list[Outdated]:
+        return [
+            Outdated(entry, fault, list(entry.problems))
+            for entry in self.all_entries
+            for fault in entry.faults
+            if not any(_selects(entry, [fault], item.name) for item in observations)
+        ]
 
     def missing_entries(self, observations: Sequence[Observation]) -> list[Entry]:
         """Return the entries to add, so that the runs have no new finding."""
@@ -133,11 +158,14 @@ class KnownFindings:
                 self.new_problems(run.name, run.problems) if run.is_finding else [] for run in runs
             ]
             if problems := tuple(sorted(_most(new).elements())):
-                varies = any(run.is_doubtful for run in runs) or new.count(new[0]) < len(new)
+                # A call and its repeat may always have different results.
+                results = {(run.name, tuple(found)) for run, found in zip(runs, new, strict=True)}
+                varies = len(results) > len({run.name for run in runs})
+                varies |= any(run.is_doubtful for run in runs)
                 faults.setdefault((test, problems, varies), []).append(fault)
         return [
             Entry(
-                workload=self._workload,
+                workload=self.workload,
                 test=test,
                 faults=tuple(names),
                 problems=problems,
@@ -147,7 +175,7 @@ class KnownFindings:
         ]
 
 
-def _most(runs: Iterable[Sequence[Problem]]) -> Counter[str]:
+def _most(runs: Iterable[Iterable[Problem | str]]) -> Counter[str]:
     """Return the highest count of each problem in any one run."""
     most = Counter[str]()
     for problems in runs:
@@ -156,22 +184,11 @@ def _most(runs: Iterable[Sequence[Problem]]) -> Counter[str]:
 
 
 def _selects(entry: Entry, faults: Collection[str], run: RunName) -> bool:
-    names = (run.fault, run.stable_fault)
-    return _matches(entry.test, run.test) and any(
-        _matches(pattern, name) for pattern in faults for name in names
-    )
+    return matches(entry.test, run.test) and any(matches(f, run.stable_fault) for f in faults)
 
 
-def _matches(pattern: str, text: str) -> bool:
+def matches(pattern: str, text: str) -> bool:
     """Match a pattern in which only * is special. Test names often contain brackets."""
     if _WILDCARD not in pattern:
         return pattern == text
-    first, *middle, last = pattern.split(_WILDCARD)
-    if not text.startswith(first):
-        return False
-    rest = text[len(first) :]
-    for part in middle:
-        if part not in rest:
-            return False
-        rest = rest[rest.index(part) + len(part) :]
-    return rest.endswith(last)
+    return fnmatchcase(text, _WILDCARD.join(map(glob.escape, pattern.split(_WILDCARD))))

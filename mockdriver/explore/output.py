@@ -44,12 +44,19 @@ def text_lines(reports: Sequence[Report], reproduce: Reproduce) -> Iterator[str]
         yield from (f"=== {plural(len(explored), 'test')}", _summary(explored))
 
 
-def outdated_lines(outdated: Sequence[Outdated]) -> Iterator[str]:
+def outdated_lines(
+    outdated: Sequence[Outdated], heading: str = "Known findings that no longer occur:"
+) -> Iterator[str]:
     if outdated:
-        yield "Known findings that no longer occur:"
-    for entry, fault, problems in outdated:
-        run = f"{entry.test} {fault}".strip()
-        yield printable(f"  {run}: {', '.join(problems)}")
+        yield heading
+    yield from (printable(f"  {item.run}: {', '.join(item.problems)}") for item in outdated)
+
+
+def outdated_dicts(outdated: Sequence[Outdated]) -> list[dict[str, Any]]:
+    return [
+        {"test": entry.test, "fault": fault, "problems": problems}
+        for entry, fault, problems in outdated
+    ]
 
 
 def _report_lines(
@@ -140,6 +147,10 @@ def _group_lines(group: Group, report: Report, reproduce: Reproduce) -> Iterator
     yield from (f"  {detail}" for detail in _details(group))
     if others := _faults(group, report)[1:]:
         yield f"  also with: {first_few(others)}"
+    names = [result.name for result in report.results if result.group is group]
+    if any(name.fault != name.stable_fault for name in names):
+        stable = list(dict.fromkeys(name.stable_fault for name in names))
+        yield f"  for --known, which does not count repeated calls: {first_few(stable)}"
     yield f"  saved in:  {group.directory}"
     yield f"  reproduce: {reproduce(report.test, group.injections[0])}"
 
@@ -160,11 +171,7 @@ def to_dict(
         test = {} if report.test is None else {"test": report.test}
         for key, items in _lists(report, reproduce).items():
             merged.setdefault(key, []).extend(test | item for item in items)
-    merged["no_longer_occur"] = [
-        {"test": entry.test, "fault": fault, "problems": problems}
-        for entry, fault, problems in outdated
-    ]
-    return merged
+    return merged | {"no_longer_occur": outdated_dicts(outdated)}
 
 
 def _lists(report: Report, reproduce: Reproduce) -> dict[str, list[dict[str, Any]]]:
@@ -188,6 +195,7 @@ def _lists(report: Report, reproduce: Reproduce) -> dict[str, list[dict[str, Any
         "runs": [
             {
                 "fault": run_name(result.injection),
+                "known_as": result.name.stable_fault,
                 "outcome": result.outcome,
                 "exit_code": result.exit_code,
                 "seconds": round(result.seconds, 3),

@@ -70,6 +70,8 @@ class Report:
     """The RPCs that the run without faults called."""
     skip_reason: str = ""
     """Why the test was not explored, if it made no call that the faults apply to."""
+    places: set[str] = field(default_factory=set)
+    """TARGET:POSITION for each operation and custom fault of the run without faults."""
 
     def groups_with(self, outcome: Outcome) -> list[Group]:
         return [group for group in self.groups.values() if group.outcome == outcome]

@@ -97,6 +97,7 @@ def test_entry_matches_although_a_repeated_call_has_moved_its_fault(run_explore,
     result = run_explore(f"--rpc CreateVolume --kind lost {KNOWN}", LEAKY)
 
     assert result.stdout == "Known findings: CreateVolume:3:lost\n4 runs: 3 passed, 1 known\n"
+    assert "calls: CreateVolume:2:lost\n" in run_explore("--only CreateVolume:3:lost", LEAKY).stdout
 
 
 def test_only_an_entry_that_was_run_is_listed_as_no_longer_occurring(run_explore):
@@ -112,6 +113,50 @@ def test_only_an_entry_that_was_run_is_listed_as_no_longer_occurring(run_explore
 
     assert result.exit_code == 0
     assert result.stdout.endswith("no longer occur:\n  CreateVolume:1:lost: leak CreateVolume\n")
+
+
+def test_allowance_that_no_run_used_is_listed(explore_json):
+    FILE.write_text(f"{ENTRY}  intermittent: true\n{ENTRY}  workload: '*'\n{ENTRY}{ENTRY}")
+
+    report = explore_json(f"{LOST} {KNOWN}", LEAKY)
+
+    spare = {"test": "", "fault": "CreateVolume:1:lost", "problems": ["leak CreateVolume"]}
+    assert (report["no_longer_occur"], report["unused"]) == ([spare], [spare, spare])
+
+
+def test_entries_that_cannot_match_get_a_warning(explore_json):
+    flawed = {
+        ("CreateVolume:1:lost", "leak"): "name one problem",
+        ("CreateVolume:1:lost", "reported stuck/*"): "without a wildcard",
+        ("CreateVolume:1:lost", "leak DeleteVolume"): 'unknown creating RPC "DeleteVolume"',
+        ("CreateVolume:1:lost", "violation second-node"): 'unknown rule "second-node"',
+        ("CreateVolume:1:lost", "hang CreateVolume"): 'nothing may follow "hang"',
+        ("createvolume:1:lost", "hang"): 'did you mean "CreateVolume"',
+        ("CreateVolume:*:refuse", "hang"): 'did you mean "refused"',
+        ("DeleteVolume:1:outage", "hang"): "outage does not apply",
+        (("CreateVolume:2:slow", "CreateSnapshot:*"), "hang"): "2:slow, CreateSnapshot:* cannot",
+    }
+    not_selected = ["DeleteVolume:1:slow", "CreateVolume:*:kill-after", "api/pods:1:x", "*-write"]
+    entries = [*flawed, (not_selected, "hang")]
+    FILE.write_text(json.dumps([{"fault": fault, "problem": text} for fault, text in entries]))
+
+    report = explore_json(f"{LOST} {KNOWN}")
+
+    assert (report["exit_code"], report["no_longer_occur"]) == (0, [])
+    for expected, warning in zip(flawed.values(), report["warnings"], strict=True):
+        assert expected in warning
+
+
+@pytest.mark.parametrize("entry", [ENTRY.replace(":1:", ":7:"), f"{ENTRY}  test: old_name\n"])
+def test_moved_finding_fails_and_prints_the_entry_to_use(run_explore, entry):
+    FILE.write_text(f"{entry}  reason: 'see #1'\n")
+
+    result = run_explore(f"{LOST} {KNOWN}", LEAKY)
+
+    assert result.exit_code == 1
+    assert yaml.safe_load(result.stdout.partition("has moved, use this entry:")[2]) == [
+        {"faults": ["CreateVolume:1:lost"], "problems": ["leak CreateVolume"], "reason": "see #1"}
+    ]
 
 
 @pytest.mark.parametrize("options", ["", "--repeat 2"])
