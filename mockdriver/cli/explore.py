@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 import click
 
 from mockdriver import junit, testing
-from mockdriver.cli.options import Duration, junit_option, option
+from mockdriver.cli.options import Duration, GroupedCommand, junit_option, option
 from mockdriver.cli.output_files import Files, open_junit, require_distinct, scenario_path
 from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
@@ -61,6 +61,16 @@ _IDENTIFYING_OPTIONS = (
 )
 """Explorations of a command replace each other's saved runs only if these options are equal."""
 
+_GROUPS = {
+    "Driver": ("--scenario", "--serve-option", "--endpoint"),
+    "Faults": ("--thorough", "--rpc", "--kind", "--only", "--while-held", "--custom-kind"),
+    "Runs": ("--test", "--max-runs", "--repeat", "--jobs"),
+    "Waiting": ("--timeout", "--settle", "--settle-command"),
+    "Checks": ("--strict", "--enable", "--check", "--preset", "--ignore"),
+    "Known findings": ("--known", "--write-known", "--workload"),
+    "Reports": ("--findings", "--output", "--junit", "--reproduce-as"),
+}
+
 _DEFAULT_FINDINGS = "findings"
 _MAX_JOBS = 64
 _MAX_REPEAT = 10_000
@@ -97,7 +107,9 @@ def _template(text: str) -> str:
     return text
 
 
-@click.command(context_settings={"allow_interspersed_args": False})
+@click.command(
+    cls=GroupedCommand, groups=_GROUPS, context_settings={"allow_interspersed_args": False}
+)
 @_option(
     "--scenario",
     metavar="NAME|FILE",
