@@ -25,6 +25,11 @@ from mockdriver.explore.leftovers import owned_directory
 from mockdriver.testing.explored import SOCKET_VARIABLE
 from mockdriver.testing.options import START_TIMEOUT_SECONDS
 
+_SECOND_DRIVER = (
+    "it starts more than one driver; if the suite runs in several processes, as with "
+    "`ginkgo --procs`, run it serially and pass --jobs to explore instead"
+)
+
 _MAX_TEMP_ROOT_BYTES = 50
 """Leaves room for the sockets that a fixture asks for, which are two directories further down."""
 _MAX_REQUEST_BYTES = 1024 * 1024
@@ -105,7 +110,7 @@ class DriverRequests(ExitStack):
         elif request.repeated and request.test:
             respond(connection, skip="mockdriver explore runs each test once")
         else:
-            self.refusal = self.refusal or request.refusal or "it starts more than one driver"
+            self.refusal = self.refusal or request.refusal or _SECOND_DRIVER
             respond(connection, error=f"cannot explore this test: {self.refusal}")
 
 
