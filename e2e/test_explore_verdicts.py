@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -13,7 +14,7 @@ import pytest
 from e2e.cluster.exits import Exit
 from e2e.cluster.processes import Processes
 from e2e.cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import components, patience
+from e2e.explore import components, patience, workload_objects
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
 from e2e.explore.actions import ACTIONS
 from e2e.explore.current_run import has_registered
@@ -223,6 +224,20 @@ def test_everything_explores_each_workload_and_the_page_describes_each():
 
     assert explored == set(WORKLOADS)
     assert [name for name in (*WORKLOADS, *ACTIONS) if f"`{name}`" not in page] == []
+
+
+@pytest.mark.parametrize(("rpc", "stalls"), [("CreateVolume", []), ("DeleteVolume", ["stalled"])])
+def test_stall_counts_unless_the_errors_persist(monkeypatch, rpc, stalls):
+    reported, record = [], SimpleNamespace(created=[])
+    monkeypatch.setenv("MOCKDRIVER_RUN_FAULT", f"{rpc}:1:timeout-then-refused")
+    monkeypatch.setattr(workload_objects.evidence, "save_objects", lambda *_: None)
+    monkeypatch.setattr(workload_objects, "run_record", lambda: nullcontext(record))
+    monkeypatch.setattr(workload_objects, "report_problem", lambda name, _: reported.append(name))
+    objects = SimpleNamespace(run=SimpleNamespace(objects=list))
+
+    workload_objects.Objects._report_stall(objects, "stalled", "")
+
+    assert reported == stalls
 
 
 def test_each_known_finding_links_to_a_section_of_the_upstream_bugs_page():

@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import traceback
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -95,7 +96,7 @@ def _start_nomad(directory: Path) -> None:
 
     def get(path: str) -> httpx.Response | None:
         if process.poll() is not None:
-            raise SystemExit(f"nomad exited:\n{log.read_text(encoding='utf-8')[-3000:]}")
+            raise RuntimeError(f"nomad exited:\n{log.read_text(encoding='utf-8')[-3000:]}")
         try:
             response = api.get(path)
         except httpx.TransportError:
@@ -122,4 +123,8 @@ def _render(name: str, directory: Path) -> Path:
 
 
 if __name__ == "__main__":
-    sys.exit(_explore_in_namespaces(Path(sys.argv[1]), sys.argv[2:]))
+    try:
+        sys.exit(_explore_in_namespaces(Path(sys.argv[1]), sys.argv[2:]))
+    except Exception:  # Python would exit with 1, which means that there is a finding.
+        traceback.print_exc()
+        sys.exit(CANNOT_EXPLORE)

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from e2e.cluster.waiting import WaitTimeout
 from e2e.explore import evidence
 from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import current_fault_kind, report_problem, run_record
+from e2e.explore.run_record import current_fault, current_fault_kind, report_problem, run_record
 from e2e.objects.kinds import (
     ATTRIBUTES_CLASS,
     CLAIM,
@@ -171,7 +171,8 @@ class Objects(ExitStack):
         """Report a stall, unless the fault or a deleted source explains it."""
         evidence.save_objects("objects-at-stall", self.run.objects())
         fault = fault_kinds.KINDS.get(current_fault_kind())
-        if fault is not None and (fault.may_fail or fault.persists):
+        rpc = current_fault().partition(":")[0]
+        if fault is not None and not fault_kinds.Injection(rpc, 1, fault).is_survivable:
             return
         with run_record() as record:
             for kind, name in record.created:

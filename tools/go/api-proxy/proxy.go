@@ -67,12 +67,13 @@ func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Res
 	kind := p.runs.write(target, kinds)
 	if kind != "" {
 		log.Printf("%s: %s %s", kind, target, parsed.object)
-		p.runs.markReached()
 	}
 	switch kind {
 	case failedWrite:
+		p.runs.markReached()
 		return status(http.StatusInternalServerError, "InternalError"), nil
 	case lostWrite:
+		p.runs.markReached()
 		response, err := p.transport.RoundTrip(r)
 		if err != nil {
 			return nil, err
@@ -83,6 +84,12 @@ func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Res
 		if err := p.annotate(parsed.object); err != nil {
 			return nil, err
 		}
+		// There is no conflict if the object is gone, or the annotation was refused.
+		response, err := p.transport.RoundTrip(r)
+		if err == nil && response.StatusCode == http.StatusConflict {
+			p.runs.markReached()
+		}
+		return response, err
 	}
 	return p.transport.RoundTrip(r)
 }
