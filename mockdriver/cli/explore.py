@@ -11,6 +11,7 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -86,6 +87,39 @@ _option = partial(option, prefix=_PREFIX)
 _Item = TypeVar("_Item")
 
 _PATH_IN_WORD = re.compile(r"""[^\s=:,;'"<>|&()@]+""")
+
+
+@dataclass(frozen=True)
+class _Options:
+    command: tuple[str, ...]
+    scenario: str | None
+    serve_option: tuple[str, ...]
+    endpoint: str | None
+    thorough: bool
+    rpc: tuple[str, ...]
+    kind: tuple[str, ...]
+    only: tuple[str, ...]
+    while_held: dict[str, str]
+    custom_kind: tuple[str, ...]
+    test: tuple[str, ...]
+    max_runs: int | None
+    repeat: int
+    jobs: int
+    timeout: float | None
+    settle: float | None
+    settle_command: str | None
+    strict: bool
+    enable: tuple[str, ...]
+    check: str | None
+    preset: str | None
+    ignore: tuple[str, ...]
+    known: Path | None
+    write_known: Path | None
+    workload: str | None
+    directory: Path
+    format: str
+    junit_file: Path | None
+    reproduce_as: str | None
 
 
 class _Line(click.types.StringParamType):
@@ -267,7 +301,7 @@ def _template(text: str) -> str:
 @_option("--output", "-o", "format", type=click.Choice(["text", "json"]), default="text")
 @junit_option("Also write a JUnit XML report.", prefix=_PREFIX)
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-def explore(**options: Any) -> None:
+def explore(**values: Any) -> None:
     """Rerun a test with each kind of fault at each CSI call.
 
     COMMAND finds the driver in CSI_ENDPOINT and MOCKDRIVER_ENDPOINT, or runs tests that use the
@@ -278,9 +312,10 @@ def explore(**options: Any) -> None:
     It is 2 if the command cannot be explored, for example because it fails without faults or makes
     no CSI call, and otherwise 0.
     """
-    if options["endpoint"] and (options["scenario"] or options["serve_option"]):
+    options = _Options(**values)
+    if options.endpoint and (options.scenario or options.serve_option):
         raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
-    if options["endpoint"] and options["jobs"] > 1:
+    if options.endpoint and options.jobs > 1:
         raise click.UsageError("--jobs needs private drivers, so it does not apply to --endpoint")
     try:
         exit_code = _explore(options)
@@ -295,16 +330,16 @@ def explore(**options: Any) -> None:
     sys.exit(exit_code)
 
 
-def _explore(options: dict[str, Any]) -> int:
+def _explore(options: _Options) -> int:
     """Explore, print the results, and return the exit code."""
     plan = _plan(options)
-    explorations = Explorations(plan, _settings(options), options["jobs"], _show_progress)
+    explorations = Explorations(plan, _settings(options), options.jobs, _show_progress)
     inputs = _inputs(options)
-    saved = saved_runs.replaceable_files(options["directory"])
+    saved = saved_runs.replaceable_files(options.directory)
     require_distinct([("--findings", path) for path in saved], inputs)
-    require_distinct([("--write-known", options["write_known"])], inputs)
-    known_files = [("--known", options["known"]), ("--write-known", options["write_known"])]
-    write_junit = open_junit(options["junit_file"], [*inputs, *known_files])
+    require_distinct([("--write-known", options.write_known)], inputs)
+    known_files = [("--known", options.known), ("--write-known", options.write_known)]
+    write_junit = open_junit(options.junit_file, [*inputs, *known_files])
     error, exit_code = "", 0
     try:
         with interrupt_on_signals():
@@ -318,30 +353,30 @@ def _explore(options: dict[str, Any]) -> int:
         error, exit_code = f"internal error: {failure!r}", CANNOT_EXPLORE
     reports, reproduce = explorations.reports, partial(_reproduce, options)
     observations = [item for report in reports for item in report.observations()]
-    stale = stale_entries.review(plan.known, reports, explorations.tests, options["custom_kind"])
-    _print_reports(reports, stale, error, options["format"], reproduce)
+    stale = stale_entries.review(plan.known, reports, explorations.tests, options.custom_kind)
+    _print_reports(reports, stale, error, options.format, reproduce)
     cases = [case for report in reports for case in output.junit_cases(report, reproduce)]
     cases += [junit.Case("exploration", "error", error)] if error else []
     write_junit({"mockdriver explore": cases})
-    if options["write_known"] and observations and exit_code != INTERRUPTED:
-        _write_known(options["write_known"], options["workload"] or "", observations)
+    if options.write_known and observations and exit_code != INTERRUPTED:
+        _write_known(options.write_known, options.workload or "", observations)
     if error:
         click.echo(f"Error: {error}", err=True)
     has_findings = any(report.groups_with("finding") for report in reports)
-    return exit_code or (FOUND if has_findings and not options["write_known"] else 0)
+    return exit_code or (FOUND if has_findings and not options.write_known else 0)
 
 
 def _show_progress(line: str) -> None:
     click.echo(line, err=True)
 
 
-def _read_known(options: dict[str, Any]) -> KnownFindings:
-    flag = "--write-known" if options["write_known"] else "--known"
-    path = options["write_known"] or options["known"]
-    if path is None or (options["write_known"] and not os.path.exists(path)):  # noqa: PTH110 - Path raises for long names
+def _read_known(options: _Options) -> KnownFindings:
+    flag = "--write-known" if options.write_known else "--known"
+    path = options.write_known or options.known
+    if path is None or (options.write_known and not os.path.exists(path)):  # noqa: PTH110 - Path raises for long names
         return KnownFindings()
     try:
-        return KnownFindings(known_file.read(path), options["workload"] or "")
+        return KnownFindings(known_file.read(path), options.workload or "")
     except ScenarioErrors as error:
         raise click.BadParameter(str(error), param_hint=f"'{flag}'") from None
 
@@ -354,29 +389,27 @@ def _write_known(path: Path, workload: str, observations: Sequence[Observation])
     _show_progress(f"{path}: added {plural(added, 'known finding')}, removed {removed}")
 
 
-def _driver_flags(options: dict[str, Any]) -> list[str]:
+def _driver_flags(options: _Options) -> list[str]:
     names = ("scenario", "serve_option", "endpoint")
-    return [f"--{name.replace('_', '-')}" for name in names if options[name]]
+    return [f"--{name.replace('_', '-')}" for name in names if getattr(options, name)]
 
 
-def _plan(options: dict[str, Any]) -> Plan:
-    catalog = _parsed(
-        "--custom-kind", partial(Catalog, options["while_held"]), options["custom_kind"]
-    )
-    command = options["workload"] or options["command"]
-    defaults = THOROUGH_KINDS if options["thorough"] else DEFAULT_KINDS
+def _plan(options: _Options) -> Plan:
+    catalog = _parsed("--custom-kind", partial(Catalog, options.while_held), options.custom_kind)
+    command = options.workload or options.command
+    defaults = THOROUGH_KINDS if options.thorough else DEFAULT_KINDS
     return Plan(
-        directory=options["directory"],
-        owner=repr([command, *map(options.get, _IDENTIFYING_OPTIONS)]),
+        directory=options.directory,
+        owner=repr([command, *map(vars(options).get, _IDENTIFYING_OPTIONS)]),
         known=_read_known(options),
-        must_reach=bool(options["strict"] or options["known"]),
-        criteria=Criteria(options["strict"], options["thorough"], options["ignore"]),
-        rpcs=options["rpc"] or ("*",),
-        kinds=_parsed("--kind", catalog.kinds, options["kind"]) or [*defaults, *catalog.added],
-        only=_parsed("--only", catalog.injections, options["only"]),
-        max_runs=options["max_runs"],
-        repeat=options["repeat"],
-        timeout_seconds=options["timeout"],
+        must_reach=bool(options.strict or options.known),
+        criteria=Criteria(options.strict, options.thorough, options.ignore),
+        rpcs=options.rpc or ("*",),
+        kinds=_parsed("--kind", catalog.kinds, options.kind) or [*defaults, *catalog.added],
+        only=_parsed("--only", catalog.injections, options.only),
+        max_runs=options.max_runs,
+        repeat=options.repeat,
+        timeout_seconds=options.timeout,
     )
 
 
@@ -387,33 +420,33 @@ def _parsed(flag: str, parse: Callable[[Sequence[str]], _Item], texts: Sequence[
         raise click.BadParameter(str(error), param_hint=f"'{flag}'") from None
 
 
-def _settings(options: dict[str, Any]) -> Settings:
+def _settings(options: _Options) -> Settings:
     return Settings(
-        command=options["command"],
-        is_shared=bool(options["endpoint"]),
-        settle_seconds=options["settle"] or 0.0,
-        settle_command=options["settle_command"] or "",
-        preset=options["preset"] or "",
-        ignore=[name for name in options["ignore"] if name not in IGNORABLE],
-        enable=[*options["enable"], *(["all"] if options["thorough"] else [])],
-        check=options["check"] or "",
-        tests=options["test"],
+        command=options.command,
+        is_shared=bool(options.endpoint),
+        settle_seconds=options.settle or 0.0,
+        settle_command=options.settle_command or "",
+        preset=options.preset or "",
+        ignore=[name for name in options.ignore if name not in IGNORABLE],
+        enable=[*options.enable, *(["all"] if options.thorough else [])],
+        check=options.check or "",
+        tests=options.test,
     )
 
 
-def _inputs(options: dict[str, Any]) -> Files:
+def _inputs(options: _Options) -> Files:
     """Return the scenario, and the existing files that a command or a --serve-option names."""
-    command = options["command"]
+    command = options.command
     inputs = [
-        ("--scenario", scenario_path(options["scenario"])),
+        ("--scenario", scenario_path(options.scenario)),
         ("the command", shutil.which(command[0])),
     ]
     for name, words in (
         ("the command", command),
-        ("--serve-option", options["serve_option"]),
-        ("--while-held", options["while_held"].values()),
-        ("--settle-command", [options["settle_command"] or ""]),
-        ("--check", [options["check"] or ""]),
+        ("--serve-option", options.serve_option),
+        ("--while-held", options.while_held.values()),
+        ("--settle-command", [options.settle_command or ""]),
+        ("--check", [options.check or ""]),
     ):
         for word in words:
             # A path may be part of a word, as in --config=FILE, FILE::test or a shell script.
@@ -423,14 +456,14 @@ def _inputs(options: dict[str, Any]) -> Files:
 
 
 @contextmanager
-def _driver(options: dict[str, Any]) -> Iterator[ExploredDriver]:
-    if options["endpoint"]:
-        with ControlClient(options["endpoint"]) as control:
+def _driver(options: _Options) -> Iterator[ExploredDriver]:
+    if options.endpoint:
+        with ControlClient(options.endpoint) as control:
             yield ExploredDriver(control)
         return
-    scenario = [options["scenario"]] if options["scenario"] else []
+    scenario = [options.scenario] if options.scenario else []
     with (
-        testing.start(*scenario, serve_options=options["serve_option"], strict=False) as driver,
+        testing.start(*scenario, serve_options=options.serve_option, strict=False) as driver,
         removed_if_killed(driver.socket.parent),
         ControlClient(driver.control_endpoint) as control,
     ):
@@ -458,28 +491,28 @@ def _print_reports(
         click.echo(line)
 
 
-def _reproduce(options: dict[str, Any], test: str | None, injection: Injection | None) -> str:
+def _reproduce(options: _Options, test: str | None, injection: Injection | None) -> str:
     selection = [] if test is None else [f"--test={test}"]
     selection.append("--max-runs=0" if injection is None else f"--only={injection}")
-    if template := options["reproduce_as"]:
-        return str(template.replace("{}", shlex.join(selection)))
+    if template := options.reproduce_as:
+        return template.replace("{}", shlex.join(selection))
     words = [*_program(), "explore"]
     for name in _REPEATED_OPTIONS:
-        values = options[name] if isinstance(options[name], tuple) else [options[name]]
-        for value in filter(None, values):
+        values = getattr(options, name)
+        for value in filter(None, values if isinstance(values, tuple) else [values]):
             text = format_duration(value) if isinstance(value, float) else value
             words.append(f"--{name.replace('_', '-')}={text}")
-    words += [f"--{name}" for name in ("strict", "thorough") if options[name]]
-    for name, script in options["while_held"].items():
+    words += [f"--{name}" for name in ("strict", "thorough") if getattr(options, name)]
+    for name, script in options.while_held.items():
         if injection is not None and injection.kind.name.rpartition("-")[0] == name:
             words.append(f"--while-held={name}={script}")
     if injection is not None and injection.kind.is_custom:
         words.append(f"--custom-kind={injection.kind.name}")
-    if options["repeat"] > 1:
-        words.append(f"--repeat={options['repeat']}")
-    if options["directory"] != Path(_DEFAULT_FINDINGS):
-        words.append(f"--findings={options['directory']}")
-    return shlex.join([*words, *selection, "--", *options["command"]])
+    if options.repeat > 1:
+        words.append(f"--repeat={options.repeat}")
+    if options.directory != Path(_DEFAULT_FINDINGS):
+        words.append(f"--findings={options.directory}")
+    return shlex.join([*words, *selection, "--", *options.command])
 
 
 def _program() -> list[str]:
