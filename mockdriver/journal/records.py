@@ -37,7 +37,6 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "code_number": call.code_number,
         "message": call.message,
         "faults": list(call.faults),
-        "applied_faults": list(map(_applied, call.applied_faults)) if call.faults else [],
         "calls_in_flight": call.calls_in_flight,
         "cloud_calls": [
             cloud_call._asdict()
@@ -53,6 +52,7 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "deadline_seconds": round(timeout_seconds, 3)
         if timeout_seconds < NO_DEADLINE_SECONDS
         else 0,
+        "applied_faults": list(map(_applied, call.applied_faults)) if call.faults else [],
     }
 
 

@@ -46,6 +46,7 @@ def test_record_contains_every_field_of_the_call() -> None:
         "code_number": 5,
         "message": "disk 'v' does not exist",
         "faults": ["slow", "flaky"],
+        "applied_faults": [],
         "calls_in_flight": 1,
         "cloud_calls": [
             {
