@@ -58,7 +58,7 @@ class Kind:
     extra_seconds: float = 0.0
     """How much longer the command may run, because the fault makes it wait."""
     needs_deadline: bool = False
-    """Whether it applies only to a call with a deadline of at most `extra_seconds`."""
+    """Whether it applies only to a call with a deadline of at most LONGEST_DEADLINE_SECONDS."""
 
     @property
     def is_error(self) -> bool:

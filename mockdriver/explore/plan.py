@@ -9,7 +9,7 @@ from pathlib import Path
 
 from mockdriver.deprecated import forward_names
 from mockdriver.explore import report_directory
-from mockdriver.explore.kinds import DEFAULT_KINDS, Injection, Kind
+from mockdriver.explore.kinds import DEFAULT_KINDS, LONGEST_DEADLINE_SECONDS, Injection, Kind
 from mockdriver.explore.known_findings import KnownFindings
 from mockdriver.explore.problems import Criteria
 from mockdriver.explore.run import ExploreError, NothingToInject, Run
@@ -70,7 +70,7 @@ class Plan:
 
 
 def _applies(kind: Kind, rpc: str, position: int, deadline_seconds: float) -> bool:
-    if kind.needs_deadline and not 0 < deadline_seconds <= kind.extra_seconds:
+    if kind.needs_deadline and not 0 < deadline_seconds <= LONGEST_DEADLINE_SECONDS:
         return False
     return rpc in kind.rpcs and (position == 1 or not kind.every_call)
 

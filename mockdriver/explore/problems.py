@@ -236,8 +236,9 @@ def _occurrences(problem: Problem, run: Run, baseline: Run | None) -> Iterator[s
         case _:
             by_rpc: dict[str, str] = {}
             for item in (item for item in run.occurrences if item.name == problem.subject):
-                text = f"call {item.sequence}, {item.rpc}: {item.name}: {item.detail}"
-                by_rpc.setdefault(item.rpc, text)
+                at = f"call {item.sequence}, {item.rpc}"
+                words = (item.name, at) if item.name in list(OptionalCheck) else (at, item.name)
+                by_rpc.setdefault(item.rpc, ": ".join([*words, item.detail]))
             yield from by_rpc.values() or [
                 run.optional_warnings.get(problem.subject, problem.subject)
             ]

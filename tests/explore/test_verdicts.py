@@ -193,7 +193,7 @@ def test_optional_warning_counts_once_for_each_request(explore_json, workload):
 
     assert outcomes(report) == ["finding", "passed"]
     assert problems(report) == ["warning no-deadline"] * 2
-    assert "DeleteVolume: no-deadline" in report["findings"][0]["details"][1]
+    assert "DeleteVolume: the call has no deadline" in report["findings"][0]["details"][1]
 
 
 def test_calls_that_are_lost_under_a_custom_fault_are_an_error(explore_json, mockdriver, workload):
