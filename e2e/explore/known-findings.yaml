@@ -68,7 +68,7 @@
   reason: docs/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
 
 - workload: group
-  faults: ["CreateVolumeGroupSnapshot:*:delete-workload-*", "CreateVolumeGroupSnapshot:*:outage"]
+  faults: ["CreateVolumeGroupSnapshot:1:delete-workload-*", CreateVolumeGroupSnapshot:1:outage]
   problems:
     - leak CreateVolumeGroupSnapshot
     - leak CreateVolumeGroupSnapshot
@@ -98,7 +98,7 @@
   faults:
     - snapshot-controller/watch/volumesnapshots:1:delayed-watch
     - snapshot-controller/watch/volumesnapshotcontents:1:delayed-watch
-    - "*-write"
+    - "*/volumesnapshot*:*:*-write" # The writes to a member or its content.
   problems:
     - reported stuck/VolumeSnapshot
     - reported stuck/VolumeSnapshot
@@ -140,7 +140,7 @@
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout
 
 - workload: group
-  faults: ["CreateVolumeGroupSnapshot:*:timeout-then-refused"]
+  faults: [CreateVolumeGroupSnapshot:1:timeout-then-refused]
   problems: [unreturned-id CreateVolumeGroupSnapshot, unreturned-id CreateVolumeGroupSnapshot]
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout
 
@@ -160,8 +160,17 @@
   intermittent: true
   reason: docs/upstream-bugs.md#final-errors-after-a-timeout
 
+# Only the detach from the old node, and only if it fails without taking effect.
 - workload: move
-  faults: ["ControllerUnpublishVolume:*"]
+  faults:
+    - ControllerUnpublishVolume:1:refused
+    - ControllerUnpublishVolume:1:twice
+    - ControllerUnpublishVolume:1:four-times
+    - ControllerUnpublishVolume:1:aborted
+    - ControllerUnpublishVolume:1:not-found
+    - ControllerUnpublishVolume:1:failed-precondition
+    - ControllerUnpublishVolume:1:hang
+    - ControllerUnpublishVolume:1:stop-driver-before
   problems: [warning second-node]
   intermittent: true
   reason: docs/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
