@@ -5,12 +5,13 @@ Each decision rests on what the journal says a fault did, because a test can rem
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from itertools import groupby
 from pathlib import Path
 
 from mockdriver.client import Call
 from mockdriver.control.v1.journal_pb2 import AppliedFault, Leak
-from mockdriver.explore.call_identity import node, subject, target
+from mockdriver.explore.call_identity import created_ids, node, subject, target
 from mockdriver.explore.kinds import Injection
 from mockdriver.explore.rpcs import TEARDOWN_RPCS, UNDONE_BY
 from mockdriver.explore.run import Run
@@ -72,14 +73,31 @@ def is_compounded(run: Run) -> bool:
     return False
 
 
-def obstacles(run: Run) -> list[Call]:
-    """Return the requests whose last attempt was decided by a fault of the test."""
+def without_arranged(leaks: Iterable[Leak], run: Run) -> list[Leak]:
+    """Drop the leaks that remain because the test's fault decided the last attempt of a request."""
     last = {(target(call), call.request.get("target_path")): call.sequence for call in run.calls}
-    sequences = set(last.values())
-    return [call for call in run.taken if call.sequence in sequences]
+    obstacles = [call for call in run.taken if call.sequence in last.values()]
+    sources = _sources({subject(call) for call in obstacles if call.rpc in TEARDOWN_RPCS}, run)
+    return [
+        leak
+        for leak in leaks
+        if leak.id not in sources and not any(_keeps(call, leak) for call in obstacles)
+    ]
 
 
-def keeps(obstacle: Call, leak: Leak) -> bool:
+def _sources(ids: set[str], run: Run) -> set[str]:
+    """Return what these volumes and snapshots were made from, which a CO may remove after them."""
+    sources = set[str]()
+    for call in reversed(run.calls):
+        if not (ids | sources).isdisjoint(created_ids(call)):
+            request = call.request
+            sources.update(request.get("source_volume_ids", [request.get("source_volume_id", "")]))
+            for source in request.get("volume_content_source", {}).values():
+                sources.update(source.values())
+    return sources
+
+
+def _keeps(obstacle: Call, leak: Leak) -> bool:
     """Return whether a resource must remain because a request never succeeded.
 
     A failed detach keeps the attachment and the volume, but does not explain a mount.

@@ -152,11 +152,10 @@ def _blamable_leaks(run: Run) -> list[Leak]:
 
     An obstructed teardown does not explain a resource whose ID the CO never learned.
     """
-    if run.exit.code is None:
+    if not run.leaks or run.exit.code is None:
         return []
     leaks = run.leaks if _could_clean_up(run) else filter(_id_is_unknown, run.leaks)
-    obstacles = own_faults.obstacles(run)
-    return [leak for leak in leaks if not any(own_faults.keeps(call, leak) for call in obstacles)]
+    return own_faults.without_arranged(leaks, run)
 
 
 def _id_is_unknown(leak: Leak) -> bool:

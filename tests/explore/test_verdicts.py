@@ -175,6 +175,19 @@ def test_own_fault_on_the_last_call_excuses_only_what_it_keeps(
     assert problems(explore_json("--max-runs 0")) == [f"leak {rpc}" for rpc in leaks]
 
 
+def test_own_fault_also_keeps_the_sources_of_a_volume(explore_json, mockdriver, workload):
+    def stop_at_the_first_failed_delete(co):
+        co.create(volume_content_source=co.snapshot(co.create()))
+        mockdriver.fail("DeleteVolume", code="INTERNAL")
+        with pytest.raises(grpc.RpcError):
+            co.tear_down()
+        co.undo.clear()
+
+    workload(stop_at_the_first_failed_delete)
+
+    assert outcomes(explore_json("--max-runs 0")) == ["passed"]
+
+
 def test_own_errors_do_not_excuse_giving_up_on_a_later_request(explore_json, mockdriver, workload):
     def refresh_without_retrying(co):
         mockdriver.fail("ControllerGetNodeInfo", code="INTERNAL", times=2)
