@@ -98,7 +98,9 @@
   faults:
     - snapshot-controller/watch/volumesnapshots:1:delayed-watch
     - snapshot-controller/watch/volumesnapshotcontents:1:delayed-watch
-    - "*/volumesnapshot*:*:*-write" # The writes to a member or its content.
+    # The writes that complete a member or its content.
+    - snapshot-controller/patch/volumesnapshot*:*:*-write
+    - snapshot-controller/update/volumesnapshot*:*:*-write
   problems:
     - reported stuck/VolumeSnapshot
     - reported stuck/VolumeSnapshot
