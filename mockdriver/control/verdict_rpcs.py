@@ -35,10 +35,9 @@ class VerdictRpcs:
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
     ) -> pb.VerifyRulesResponse:
-        tolerated = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
-        reported = merge(_reported(tallies, tolerated))
+        reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -52,7 +51,7 @@ class VerdictRpcs:
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
-            occurrences=self._occurrences(tallies, tolerated, request.list_after),
+            occurrences=self._occurrences(request, tallies),
         )
 
     def ExpectNoLeaks(
@@ -91,11 +90,13 @@ class VerdictRpcs:
         return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
 
     def _occurrences(
-        self, tallies: list[Violations], tolerated: set[str], after: int
+        self, request: pb.VerifyRulesRequest, tallies: list[Violations]
     ) -> list[pb.Occurrence]:
+        if not (after := validate(Mark, request.list_after, "list_after")):
+            return []
         # Only `tallies` has the findings that later calls can still withdraw.
-        findings = [*tallies, *self._journal.latest_findings.copy()] if after else []
-        unique = {(item.sequence, item.rule): item for item in _reported(findings[::-1], tolerated)}
+        findings = reported_findings(request, [*self._journal.latest_findings.copy(), *tallies])
+        unique = {(item.sequence, item.rule): item for item in findings}
         occurrences = (
             message(pb.Occurrence, item, name=rule)
             for (sequence, rule), item in sorted(unique.items())
@@ -149,9 +150,13 @@ class VerdictRpcs:
         return self._journal.outside_window(after)
 
 
-def _reported(findings: list[Violations], tolerated: set[str]) -> list[Violations]:
+def reported_findings(
+    request: pb.VerifyRulesRequest, tallies: Iterable[Violations]
+) -> list[Violations]:
+    """Return the findings that a request checks for and does not tolerate."""
+    excluded = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
     return [
-        item for item in findings if not {item.rule, item.former_rule, item.deviation} & tolerated
+        item for item in tallies if not {item.rule, item.former_rule, item.deviation} & excluded
     ]
 
 
