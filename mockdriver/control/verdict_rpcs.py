@@ -9,6 +9,8 @@ from google.protobuf.message import Message
 from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
+from mockdriver.control.messages import message
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
 from mockdriver.message_text import plural
@@ -33,14 +35,9 @@ class VerdictRpcs:
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
     ) -> pb.VerifyRulesResponse:
-        tolerated = _tolerated(request)
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
-        reported = merge(
-            item
-            for item in tallies
-            if not {item.rule, item.former_rule, item.deviation} & tolerated
-        )
+        reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -54,6 +51,7 @@ class VerdictRpcs:
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
+            occurrences=self._occurrences(request, tallies),
         )
 
     def ExpectNoLeaks(
@@ -90,6 +88,21 @@ class VerdictRpcs:
     def _has_calls(self) -> bool:
         """Return whether this process or an earlier one served a call since the last clearing."""
         return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
+
+    def _occurrences(
+        self, request: pb.VerifyRulesRequest, tallies: list[Violations]
+    ) -> list[pb.Occurrence]:
+        if not (after := validate(Mark, request.list_after, "list_after")):
+            return []
+        # Only `tallies` has the findings that later calls can still withdraw.
+        findings = reported_findings(request, [*self._journal.latest_findings.copy(), *tallies])
+        unique = {(item.sequence, item.rule): item for item in findings}
+        occurrences = (
+            message(pb.Occurrence, item, name=rule)
+            for (sequence, rule), item in sorted(unique.items())
+            if sequence > after
+        )
+        return while_fitting(occurrences, MAX_RESPONSE_BYTES)
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:
@@ -135,6 +148,16 @@ class VerdictRpcs:
         if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
             return ""
         return self._journal.outside_window(after)
+
+
+def reported_findings(
+    request: pb.VerifyRulesRequest, tallies: Iterable[Violations]
+) -> list[Violations]:
+    """Return the findings that a request checks for and does not tolerate."""
+    excluded = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
+    return [
+        item for item in tallies if not {item.rule, item.former_rule, item.deviation} & excluded
+    ]
 
 
 def _enabled(request: pb.VerifyRulesRequest) -> set[str]:

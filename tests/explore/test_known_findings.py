@@ -12,6 +12,7 @@ import yaml
 from mockdriver.explore import known_file
 from mockdriver.explore.known_findings import Observation, RunName
 from mockdriver.explore.problems import Category, Problem
+from mockdriver.validation.errors import ScenarioErrors
 from tests.explore import orchestrator
 
 LEAKY = "orchestrator new-name-on-retry"
@@ -96,6 +97,7 @@ def test_entry_matches_although_a_repeated_call_has_moved_its_fault(run_explore,
     result = run_explore(f"--rpc CreateVolume --kind lost {KNOWN}", LEAKY)
 
     assert result.stdout == "Known findings: CreateVolume:3:lost\n4 runs: 3 passed, 1 known\n"
+    assert "calls: CreateVolume:2:lost\n" in run_explore("--only CreateVolume:3:lost", LEAKY).stdout
 
 
 def test_only_an_entry_that_was_run_is_listed_as_no_longer_occurring(run_explore):
@@ -111,6 +113,50 @@ def test_only_an_entry_that_was_run_is_listed_as_no_longer_occurring(run_explore
 
     assert result.exit_code == 0
     assert result.stdout.endswith("no longer occur:\n  CreateVolume:1:lost: leak CreateVolume\n")
+
+
+def test_allowance_that_no_run_used_is_listed(explore_json):
+    FILE.write_text(f"{ENTRY}  intermittent: true\n{ENTRY}  workload: '*'\n{ENTRY}{ENTRY}")
+
+    report = explore_json(f"{LOST} {KNOWN}", LEAKY)
+
+    spare = {"test": "", "fault": "CreateVolume:1:lost", "problems": ["leak CreateVolume"]}
+    assert (report["no_longer_occur"], report["unused"]) == ([spare], [spare, spare])
+
+
+def test_entries_that_cannot_match_get_a_warning(explore_json):
+    flawed = {
+        ("CreateVolume:1:lost", "leak"): "name one problem",
+        ("CreateVolume:1:lost", "reported stuck/*"): "without a wildcard",
+        ("CreateVolume:1:lost", "leak DeleteVolume"): 'unknown creating RPC "DeleteVolume"',
+        ("CreateVolume:1:lost", "violation second-node"): 'unknown rule "second-node"',
+        ("CreateVolume:1:lost", "hang CreateVolume"): 'nothing may follow "hang"',
+        ("createvolume:1:lost", "hang"): 'did you mean "CreateVolume"',
+        ("CreateVolume:*:refuse", "hang"): 'did you mean "refused"',
+        ("DeleteVolume:1:outage", "hang"): "outage does not apply",
+        (("CreateVolume:2:slow", "CreateSnapshot:*"), "hang"): "2:slow, CreateSnapshot:* cannot",
+    }
+    not_selected = ["DeleteVolume:1:slow", "CreateVolume:*:kill-after", "api/pods:1:x", "*-write"]
+    entries = [*flawed, (not_selected, "hang")]
+    FILE.write_text(json.dumps([{"fault": fault, "problem": text} for fault, text in entries]))
+
+    report = explore_json(f"{LOST} {KNOWN}")
+
+    assert (report["exit_code"], report["no_longer_occur"]) == (0, [])
+    for expected, warning in zip(flawed.values(), report["warnings"], strict=True):
+        assert expected in warning
+
+
+@pytest.mark.parametrize("entry", [ENTRY.replace(":1:", ":7:"), f"{ENTRY}  test: old_name\n"])
+def test_moved_finding_fails_and_prints_the_entry_to_use(run_explore, entry):
+    FILE.write_text(f"{entry}  reason: 'see #1'\n")
+
+    result = run_explore(f"{LOST} {KNOWN}", LEAKY)
+
+    assert result.exit_code == 1
+    assert yaml.safe_load(result.stdout.partition("has moved, use this entry:")[2]) == [
+        {"faults": ["CreateVolume:1:lost"], "problems": ["leak CreateVolume"], "reason": "see #1"}
+    ]
 
 
 @pytest.mark.parametrize("options", ["", "--repeat 2"])
@@ -181,6 +227,7 @@ def test_update_keeps_what_people_wrote(tmp_path, newline):
         json.dumps([{"faults": "A:1:lost", "problems": "leak A", "reason": "why"}]),
         "  - faults: A:1:lost\n    problems: leak A\n    reason: why",
         "---\n- {faults: A:1:lost, problems: leak A, reason: why}\n...\n",
+        '# Ours.\n[{faults: "A:1:lost", problems: leak A, reason: why}]',
     ],
 )
 def test_update_handles_other_layouts(tmp_path, text):
@@ -190,6 +237,37 @@ def test_update_handles_other_layouts(tmp_path, text):
 
     entries = [(entry.faults, entry.reason) for entry in known_file.read(path)]
     assert entries == [(("A:1:lost",), "why"), (("B:1:lost",), "")]
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "  reason: |\n    no final newline",
+        "  reason: >\n    a trailing space \n",
+        "  reason: |+ # kept\n    blank lines\n\n\n",
+        "  reason: see issue #123\n... # the end\n# after the end\n",
+        "- fault: B:1:lost  # an alias\n  problems: *p\n",
+        "- fault: B:1:lost\n  problems: &q [hang]\n- fault: D:1:lost\n  problems: *q\n",
+    ],
+)
+def test_update_only_adds_lines_to_an_annotated_file(tmp_path, ending):
+    text = f"- fault: A:1:lost  # only on the old backend\n  problems: &p [hang]\n{ending}"
+    (path := tmp_path / FILE).write_text(text)
+
+    known_file.update(path, "", [observed("B:1:lost"), observed("C:1:lost", "C")])
+
+    before, after = path.read_text().split("\n- faults:\n  - C:1:lost\n  problems:\n  - leak C\n")
+    assert (before + after).splitlines() == text.splitlines()
+
+
+def test_update_that_would_lose_a_comment_is_refused(tmp_path):
+    text = '[\n  {faults: "A:1:lost", problems: hang},  # why\n]\n'
+    (path := tmp_path / FILE).write_text(text)
+
+    with pytest.raises(ScenarioErrors, match="without losing its comments"):
+        known_file.update(path, "", [observed("B:1:lost", "B")])
+
+    assert path.read_text() == text
 
 
 def test_parallel_explorations_can_update_one_file(tmp_path):
@@ -216,6 +294,7 @@ def test_parallel_explorations_can_update_one_file(tmp_path):
         ("- faults: *:1:lost", "quote a value that starts with *"),
         ("- faults: &a [*a]", "invalid YAML"),
         ("[" * 5000, "nested too deeply"),
+        (f"{ENTRY}<<<<<<< HEAD\n=======\n>>>>>>> b\n", ":3:1: file: unresolved merge conflict"),
         ("\0", "invalid YAML"),
     ],
     ids=lambda value: value[:20],
