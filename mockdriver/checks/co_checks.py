@@ -24,7 +24,7 @@ from mockdriver.runtime import Runtime
 
 @dataclass(slots=True)
 class _Observed:
-    call: Call
+    parsed: Call
     origin: Origin | None = None
 
 
@@ -58,20 +58,20 @@ class CoChecks(CallObserver):
         return _Observed(self.rules.before(entry, request))
 
     def starting(self, call: _Observed, caller: RpcContext) -> None:
-        call.origin = self.origins.track(caller.entry, call.call.request)
+        call.origin = self.origins.track(caller.entry, call.parsed.request)
         if call.origin is not None:
             caller.on_block = partial(self.origins.block, call.origin)
-        if call.call.rpc in CHECKED_RPCS:
-            self.rules.optional.start(call.call, caller)
+        if call.parsed.rpc in CHECKED_RPCS:
+            self.rules.optional.start(call.parsed, caller)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)
 
     def succeeded(self, entry: Entry, call: _Observed, response: Message, data: bytes) -> None:
-        self.rules.succeeded(entry, call.call, response, data)
+        self.rules.succeeded(entry, call.parsed, response, data)
         self.origins.acknowledge(call.origin)
 
     def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:
         if call is not None:
             self.origins.fail(call.origin)
-        self.rules.failed(entry, None if call is None else call.call, error, code)
+        self.rules.failed(entry, None if call is None else call.parsed, error, code)

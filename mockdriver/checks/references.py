@@ -132,7 +132,7 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
     if not snapshot_id or (snapshot := _snapshot(snapshot_id, history, driver)) is None:
         return
     unit, limits = driver.config.size_unit_bytes, request.capacity_range
-    size = -(-limits.required_bytes // unit) * unit or limits.limit_bytes
+    size = _round_up(limits.required_bytes, unit) or limits.limit_bytes
     if 0 < size < snapshot.size_bytes:
         detail = f"capacity_range asks for {size} bytes, but the snapshot has {snapshot.size_bytes}"
         finding = Finding(Rule.FIELD_VALUE, detail)
@@ -146,6 +146,10 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
             key, snapshot_value, requested_value = map(single_quoted, difference)
             detail = f"{key} is {snapshot_value} for the snapshot, but {requested_value}"
             yield Finding(Rule.ACCESSIBILITY, f"{detail} in accessibility_requirements")
+
+
+def _round_up(number: int, unit: int) -> int:
+    return (number + unit - 1) // unit * unit
 
 
 def group_snapshot(call: Call, history: History, driver: DriverContext) -> Findings:

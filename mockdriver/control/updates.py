@@ -22,13 +22,13 @@ def apply_changes(record: _Record, model: type[Model], changes: Mapping[str, Any
     list or map from an omitted one, so a request resets a field by setting `no_<field>`, such as
     `no_topology`.
     """
-    changes, fields = (
-        dict(changes),
-        {item.alias or name: name for name, item in model.model_fields.items()},
-    )
+    changes = dict(changes)
+    fields = {item.alias or name: name for name, item in model.model_fields.items()}
     for key in fields:
-        if changes.pop(f"no_{key}", False) and changes.setdefault(key, None) is not None:
-            raise InvalidInput((f"no_{key}",), f"cannot be combined with {key}")
+        if changes.pop(f"no_{key}", False):
+            if changes.get(key) is not None:
+                raise InvalidInput((f"no_{key}",), f"cannot be combined with {key}")
+            changes[key] = None
     immutable = [key for key in changes if not hasattr(record, fields.get(key, ""))]
     raise_if_any(((key,), "cannot be changed") for key in immutable)
     current = data(record, model)
@@ -36,5 +36,6 @@ def apply_changes(record: _Record, model: type[Model], changes: Mapping[str, Any
         changes["health"] = {**current["health"], **changes["health"]}
     if changes.keys() & _SIZES:
         changes = dict.fromkeys(_SIZES) | changes
-    new, names = record_values(validate(model, current | changes)), {fields[key] for key in changes}
+    new = record_values(validate(model, current | changes))
+    names = {fields[key] for key in changes}
     return replace(record, **{name: new[name] for name in names & new.keys()})  # type: ignore[type-var]

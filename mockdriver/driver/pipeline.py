@@ -114,6 +114,7 @@ class RpcPipeline:
         response_type: type[Message] = getattr(csi_pb2, f"{rpc.name}Response")
         disabled_reason = self._disabled_reason(rpc)
         parser = RequestParser(request_type, rpc.required, self._max_volume_id_bytes)
+        run_with_faults = partial(self._run_with_faults, rpc.name, method, node_id, response_type)
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting, observer = self._callers, self._waiting, self._observer
         join = self._join if node_id is not None or rpc.name in _JOINING_RPCS else None
@@ -152,19 +153,26 @@ class RpcPipeline:
                 if self._stopping is not None:
                     self._stopping.wake()
 
-        def run_with_faults(request: Any, caller: RpcContext) -> Message:
-            acting = faults.choose(rpc_call(rpc.name, request, node_id))
-            if acting is not None:
-                starts_stream = acting.fault.acts_after and not acting.fault.reply
-                operation = partial(self._run, method, request, caller, starts_stream=starts_stream)
-                return fault_layer.act(acting, operation, response_type(), caller)
-            response: Message = method(request, caller)
-            return response
-
         descriptor = csi_pb2.DESCRIPTOR.services_by_name[rpc.service].methods_by_name[rpc.name]
         if descriptor.server_streaming:
             return streaming(handle, request_type, response_type)
         return handle
+
+    def _run_with_faults(
+        self,
+        rpc: str,
+        method: Method,
+        node_id: str | None,
+        response_type: type[Message],
+        request: Any,
+        caller: RpcContext,
+    ) -> Message:
+        acting = self._faults.choose(rpc_call(rpc, request, node_id))
+        if acting is None:
+            return method(request, caller)
+        starts_stream = acting.fault.acts_after and not acting.fault.reply
+        operation = partial(self._run, method, request, caller, starts_stream=starts_stream)
+        return fault_layer.act(acting, operation, response_type(), caller)
 
     def _run(
         self, method: Method, request: Any, caller: RpcContext, *, starts_stream: bool

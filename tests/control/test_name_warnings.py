@@ -116,16 +116,16 @@ def test_node_filter_on_an_rpc_without_a_node_gets_a_warning(driver):
     assert "DeleteVolume calls have no node" in warning
 
 
-@pytest.mark.parametrize(("name", "suggested"), [("datta", True), ("data", False)])
-def test_misspelled_csi_name_in_a_filter_gets_a_suggestion(driver, name, suggested):
+def test_misspelled_csi_name_in_a_filter_gets_a_suggestion(driver):
     driver.call("CreateVolume", create("data"))
     driver.control("Journal.ClearCalls")
 
-    response = driver.control("Journal.CountCalls", filter={"request": {"name": name}})
+    correct = driver.control("Journal.CountCalls", filter={"request": {"name": "data"}})
+    misspelled = driver.control("Journal.CountCalls", filter={"request": {"name": "datta"}})
 
-    assert [text.endswith('did you mean "data"?') for text in response.warnings] == [
-        True
-    ] * suggested
+    assert not correct.warnings
+    [warning] = misspelled.warnings
+    assert warning.endswith('did you mean "data"?')
 
 
 @pytest.mark.parametrize("lose_calls", ["reset", "restart"])
