@@ -82,6 +82,9 @@ def check_snapshot(rules: KeyRules, parameters: Mapping[str, str], *, real_codes
     for key, value in sorted(without_misspelled_keys(rules, parameters).items()):
         if match := _find(key, rules.values, ignore_case=True):
             _check_value(f"parameters[{key}]", value, rules.values[match])
+    for rejection in rules.rejected_combinations:
+        if _rejects(rejection, lowercase_keys(parameters)):
+            raise InvalidField("parameters", rejection.reason)
 
 
 def _check_keys(
@@ -163,19 +166,22 @@ def find_rejection(
 ) -> Rejection | None:
     """Return the first rejection that matches. `facts` has the parameters and the `$` keys."""
     values = dict(facts)
-
-    def matches(conditions: Mapping[str, str]) -> Iterator[bool]:
-        for key, pattern in conditions.items():
-            yield bool(re.fullmatch(pattern, values.get(key, ""), re.IGNORECASE | re.DOTALL))
-
     for capability in capabilities:
         values["$access_mode"] = access.name_of(capability.access_mode.mode)
         values["$fs_type"] = capability.mount.fs_type
         values["$format"] = "block" if capability.HasField("block") else capability.mount.fs_type
         for rejection in rejections:
-            if all(matches(rejection.when)) and not any(matches(rejection.unless)):
+            if _rejects(rejection, values):
                 return rejection
     return None
+
+
+def _rejects(rejection: Rejection, values: Mapping[str, str]) -> bool:
+    def matches(conditions: Mapping[str, str]) -> Iterator[bool]:
+        for key, pattern in conditions.items():
+            yield bool(re.fullmatch(pattern, values.get(key, ""), re.IGNORECASE | re.DOTALL))
+
+    return all(matches(rejection.when)) and not any(matches(rejection.unless))
 
 
 def rejection_reason(

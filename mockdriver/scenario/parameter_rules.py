@@ -25,10 +25,10 @@ ValueRule = ValueKind | tuple[str, ...] | ValueFormat
 
 
 class Rejection(Model):
-    """A kind of CreateVolume request that the real driver rejects.
+    """A kind of request that the real driver rejects.
 
     `when` and `unless` map keys to case-insensitive regular expressions. A key is a parameter, or
-    one of the following. The value of a missing key is the empty string.
+    in CreateVolume one of the following. The value of a missing key is the empty string.
 
     * `$access_mode`, `$fs_type` and `$format` (`block` or the `fs_type`), for each capability.
     * `$disk_type`, and `$replicas`, the number of zones that the disk spans.
@@ -69,6 +69,8 @@ class KeyRules(Model):
     """The keys that it reads only as they are spelled here. Another spelling is an unknown key."""
     values: dict[str, ValueRule] = Field(default_factory=dict)
     """The accepted values, by lowercase key. They apply to mutable parameters too."""
+    rejected_combinations: tuple[Rejection, ...] = ()
+    """The other requests that `driver.reject_unknown_parameters` rejects."""
     unknown_key_code: StatusCode | None = None
     """The real driver's code, for `driver.error_mapping`, if it is not INVALID_ARGUMENT."""
 
@@ -78,8 +80,6 @@ class KeyRules(Model):
 class ParameterRules(KeyRules):
     """Keys are lowercase, except for mutable ones. In a list or map of keys, `*` is a wildcard."""
 
-    rejected_combinations: tuple[Rejection, ...] = ()
-    """The other requests that `driver.reject_unknown_parameters` rejects."""
     rejected_access: tuple[Rejection, ...] = ()
     """The requests that `driver.reject_multi_node_file_systems` rejects besides file systems."""
     type_aliases: tuple[str, ...] = ()

@@ -51,7 +51,8 @@ parameters:
   rejected_combinations:
     - when: {$disk_type: PremiumV2_LRS, cachingmode: ReadOnly|ReadWrite}
       reason: PremiumV2_LRS supports only the cachingMode None
-    - when: {tags: .+, tagvaluedelimiter: ",?"}
+    - &malformed_tags
+      when: {tags: .+, tagvaluedelimiter: ",?"}
       unless: {tags: '([^,=<>%&?\\/]+=[^,]*(,(?!$)|$))+'}
       reason: tags must have the form key1=value1,key2=value2
   rejected_access:
@@ -104,6 +105,7 @@ snapshot_parameters:
       expected: an integer from 60 to 300
     networkaccesspolicy: *network_access
     publicnetworkaccess: *public_access
+  rejected_combinations: [*malformed_tags]
 # CreateVolume there replaces the requested zone with that of the source disk.
 clones_ignore_topology: true
 # Azure counts data disks only (NodeGetInfo).
