@@ -122,6 +122,7 @@ def test_azure_clone_is_in_the_zone_of_its_source_whatever_the_request(requested
         ("gcp", {"storage-location": "us"}),
         ("gcp", {"snapshot-type": "image"}),
         ("azure", {"incremantal": "true"}),
+        ("azure", {"tags": "team:dev"}),
         ("azure", {"instantAccessDurationMinutes": "301"}),
         ("alibaba", {"retentionDays": "1d"}),
     ],
