@@ -39,14 +39,13 @@ def unpublished_node(call: Call, history: History, driver: DriverContext) -> Fin
 
 
 def _is_invented(node_id: str, history: History, driver: DriverContext) -> bool:
-    """Return whether no node has had this ID or can get it, and no response has contained it."""
+    """Return whether no node has had this ID, and no response has contained it."""
     return not (
         node_id in history.node_ids
         or driver.cloud.inspect(
             lambda store: node_id in store.instances or node_id in store.tombstones
         )
         or node_id in history.listed_node_ids
-        or driver.joining.may_join(node_id)
     )
 
 

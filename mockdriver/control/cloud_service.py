@@ -50,6 +50,7 @@ from mockdriver.scenario.cloud_model import (
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.driver_model import reason_problems
+from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
 from mockdriver.state.server_state import ServerState
@@ -321,9 +322,12 @@ class CloudService:
                 raise InvalidInput(("network_interface_count",), problem)
             count = fields.pop("network_interface_count")
             fields["network_interfaces"] = validate(_Count, count, "network_interface_count")
-        cloud = self._state.cloud
-        zone = cloud.inspect(lambda store: store.region.default_zone)
-        plan = plan_instance(validate(NewInstance, fields), request.id, zone=zone)
+        cloud, template = self._state.cloud, self._state.loaded.instance_template
+        model = validate(NewInstance, fields)
+        if template is not None and self._state.joins(request.id):
+            plan = plan_from_template(cloud, template, request.id, fields)
+        else:
+            plan = plan_instance(model, request.id, zone=cloud.settings.default_zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, warning = self._resolve(plan.instance.type)

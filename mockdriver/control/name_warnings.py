@@ -74,6 +74,8 @@ class _Unknown(NamedTuple):
 def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path, object]]:
     for path, selector in [((), request)] if rpc == "ListMounts" else selectors(request):
         for field, kind, name in _references(selector):
+            if path == ("fault",) and kind == NODE and state.driver.joining.may_join(name):
+                continue  # A fault is about future calls, and warns later if it never fires.
             if (known := _known_names_if_unmatched(kind, name, state)) is not None:
                 yield (*path, *field), _Unknown(kind, name, unknown_name(kind, name, known))
         for warning in unmatchable(selector):
@@ -165,9 +167,9 @@ def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[
     """Return None if `name` matches something, or else the known names to suggest instead.
 
     `kind` is a kind of resource, or "fault". A bare wildcard always counts as a match.
-    So do removed resources and faults, nodes that may join, and the names in the journal.
+    So do removed resources and faults, and the names in the journal.
     """
-    if not name.strip("*") or (kind == NODE and state.driver.joining.may_join(name)):
+    if not name.strip("*"):
         return None
     if kind == "fault":
         known = state.faults.names()

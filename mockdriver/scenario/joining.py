@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from hashlib import sha256
 from itertools import islice
@@ -17,7 +18,8 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import add_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
-from mockdriver.scenario.plans import plan_instance
+from mockdriver.scenario.plans import InstancePlan, plan_instance
+from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.report import Report
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Id
@@ -29,6 +31,10 @@ hash, because disk IDs are limited to 128 bytes."""
 
 _FINAL_NUMBER = re.compile(r"[0-9]+$")
 _WILDCARD = re.compile(r"[*?\\]")
+_OTHER_SYNTAX = re.compile(r"[\[{(|^$, ]|\\[dw.]|\.\+|(?<![\w*?])\.\*")
+"""Signs that a pattern was meant as a regular expression, a `count` template or a list."""
+
+_log = logging.getLogger("mockdriver")
 
 
 class CannotJoin(ValueError):
@@ -47,6 +53,9 @@ class AutoJoin:
         self._template = template
         self._patterns = () if template is None else tuple(map(Pattern, template.auto_join))
         self.is_on = bool(self._patterns)
+        texts = ", ".join(quoted(pattern.text) for pattern in self._patterns)
+        self.hint = texts and f" (auto_join admits only {texts}, with the wildcards * and ?)"
+        """The text to append to a message about an unknown node."""
 
     def covers(self, node: str) -> bool:
         return any(pattern.matches(node) for pattern in self._patterns)
@@ -131,6 +140,11 @@ def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> 
             report.add((*path, "zones", index), unknown_name_error("zone", zone, cloud.zones()))
     if template.removed and not template.auto_join:
         report.warn((*path, "removed"), "has no effect without auto_join")
+    for pattern in filter(_OTHER_SYNTAX.search, template.auto_join):
+        advice = 'write a pattern such as "kwok-node-*", or a YAML list of them'
+        report.warn(
+            (*path, "auto_join"), f"in {quoted(pattern)}, only * and ? are special; {advice}"
+        )
     if not report.errors:
         trial = Cloud(VirtualRuntime())
         trial.restore(cloud.snapshot())
@@ -146,6 +160,15 @@ def _create(
     node: str,
     precondition: Callable[[Store], None] | None = None,
 ) -> None:
+    plan = plan_from_template(cloud, template, node, {})
+    resolved = cloud.inspect(lambda store: instance_types.resolve(store, template.type))
+    add_instance(cloud, plan, new_type=resolved.type, precondition=precondition)
+
+
+def plan_from_template(
+    cloud: Cloud, template: InstanceTemplate, node: str, overrides: Mapping[str, object]
+) -> InstancePlan:
+    """Plan a node's instance. `overrides` has fields of NewInstance. Raises InvalidInput."""
     name = validate(Id, node, "node").encode()
     digest = sha256(name).hexdigest()
     prefix = node if len(name) <= _MAX_PREFIX_BYTES else digest
@@ -164,12 +187,24 @@ def _create(
         fields["boot_disk"] = boot_disk
     # The zone of any other node depends only on its hash, which existing clusters rely on.
     named_zone = _zone_in_name(node, zones) if AutoJoin(cloud, template).covers(node) else None
-    zone = named_zone or zones[int(digest, 16) % len(zones)]
-    # Validation would copy the topology for each node.
-    model = validate(NewInstance, fields).model_copy(update={"topology": template.topology})
-    plan = plan_instance(model, node, zone=zone)
-    resolved = cloud.inspect(lambda store: instance_types.resolve(store, template.type))
-    add_instance(cloud, plan, new_type=resolved.type, precondition=precondition)
+    zone = _zone_in_path(cloud, template, node) or named_zone or zones[int(digest, 16) % len(zones)]
+    model = validate(NewInstance, {**fields, **overrides})
+    if "topology" not in overrides:  # Validation would copy the topology for each node.
+        model = model.model_copy(update={"topology": template.topology})
+    return plan_instance(model, node, zone=zone)
+
+
+def _zone_in_path(cloud: Cloud, template: InstanceTemplate, node: str) -> str | None:
+    """Return the zone of an ID such as `projects/p/zones/ZONE/instances/n`, if it is allowed."""
+    zone, region = node.partition("/zones/")[2].partition("/")[0], cloud.settings
+    is_open = not (template.zones or region.zones_are_fixed)
+    if zone in (template.zones or cloud.zones()) or (
+        is_open and provider(region.provider).is_further_zone(zone, region.region)
+    ):
+        return zone
+    if zone:
+        _log.warning("instance_template does not allow the zone in the node ID %s", quoted(node))
+    return None
 
 
 def _zone_in_name(node: str, zones: Sequence[str]) -> str | None:

@@ -61,7 +61,8 @@ def read_scenario(report: Report) -> LoadedScenario | None:
     if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
-    report.may_join = AutoJoin(cloud, model.cloud.instance_template).may_join
+    joining = AutoJoin(cloud, model.cloud.instance_template)
+    report.may_join, report.join_hint = joining.may_join, joining.hint
     name_warnings(report, model.driver, cloud)
     _warn_about_surprises(report, model)
     return LoadedScenario(

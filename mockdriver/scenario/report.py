@@ -44,6 +44,7 @@ class Report:
         self.errors: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.may_join: Callable[[str], bool] = lambda _: False
+        self.join_hint = ""
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
 

@@ -144,6 +144,12 @@ class ServerState:
             else:
                 self._local_nodes.append(node)
 
+    def joins(self, node: str) -> bool:
+        """Return whether a node gets its instance by joining, and not from the scenario's list."""
+        has_joined = node in self._local_nodes or node in self.agents.nodes
+        is_unlisted = node not in self.loaded.instances
+        return self.driver.joining.covers(node) or (has_joined and is_unlisted)
+
     def rejoin_if_missed(self, node: str) -> None:
         """Recreate the instance of a node whose agent was offline when the cloud was replaced."""
         if node in self._missed_nodes:

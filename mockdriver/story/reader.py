@@ -265,7 +265,9 @@ class StoryReader:
                 if kind == "instance type":
                     self._resolve_type(name, (*path, key))
                 elif not (kind == "instance" and self._report.may_join(name)):
-                    self._report.add((*path, key), unknown_name_error(kind, name, known))
+                    hint = self._report.join_hint if kind == "instance" else ""
+                    error = unknown_name_error(kind, name, known)
+                    self._report.add((*path, key), replace(error, text=error.text + hint))
 
     def _resolve_type(self, name: str, path: Path) -> None:
         """Accept a real instance type that the provider adds on first use, or report an error."""

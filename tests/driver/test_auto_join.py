@@ -133,6 +133,64 @@ def test_removed_node_stays_removed_until_it_is_added():
     )
 
 
+@pytest.mark.parametrize("way", ["first call", "agent", "flag"])
+def test_node_that_is_added_again_has_the_instance_of_the_template(way):
+    template = {"boot_disk": True, "attached": 1, "topology": {"pool": "db"}}
+    driver = autoscaled(template if way == "first call" else template | {"auto_join": None})
+    if way != "first call":
+        driver.control_server.server.state.join("kwok-1", has_agent=way == "agent")
+    before = driver.controller_info("kwok-1")
+
+    driver.control("RemoveInstance", id="kwok-1")
+    driver.control("AddInstance", id="kwok-1")
+
+    assert driver.controller_info("kwok-1") == before
+
+
+def test_template_fills_only_the_omitted_fields_of_a_node_that_may_join():
+    driver = autoscaled()
+    added = driver.control("AddInstance", id="kwok-1", zone="z-c")
+    assert (added.type, added.zone) == ("t", "z-c")
+    assert driver.control("AddInstance", id="other", zone="z-c").type == ""
+
+
+@pytest.mark.parametrize("auto_join", ["projects/*", None])
+@pytest.mark.parametrize(
+    ("zones", "named", "expected"),
+    [
+        ([], "us-central1-c", "us-central1-c"),
+        ([], "us-central1-f", "us-central1-f"),
+        ([], "europe-west1-b", "us-central1-a"),
+        (["us-central1-b"], "us-central1-c", "us-central1-b"),
+    ],
+)
+def test_node_is_in_the_zone_of_its_id_or_warns(auto_join, zones, named, expected, caplog):
+    driver = autoscaled({"zones": zones, "auto_join": auto_join}, provider="gcp")
+    node = f"projects/p/zones/{named}/instances/node-1"
+    driver.control_server.server.state.join(node)
+    assert driver.control("GetInstance", id=node).zone == expected
+    assert ("does not allow the zone" in caplog.text) == (named != expected)
+
+
+@pytest.mark.parametrize("pattern", ["n-.*", ".*", "n-[0-9]*", "n-{n}", "a*,b*", r"n\d+", "^n*"])
+def test_pattern_in_another_syntax_gets_a_warning(pattern):
+    [warning] = loads(scenario({"auto_join": pattern})).warnings
+    assert "only * and ? are special" in str(warning)
+
+
+def test_pattern_for_host_names_gets_no_warning():
+    assert not loads(scenario({"auto_join": ["ip-10.*", "node-*.*", "*.example.com"]})).warnings
+
+
+def test_node_that_never_joined_is_unknown_except_to_a_fault():
+    driver = autoscaled()
+    fault = {"rpc": "NodeGetInfo", "node_id": "kwok-1", "code": "INTERNAL"}
+    assert not driver.control("Faults.CreateFault", fault=fault).warnings
+    assert driver.control("Journal.CountCalls", filter={"node_id": "kwok-1"}).unknown_names
+    driver.unpublish(driver.new_volume("z-a"), "kwok-1")
+    assert driver.control("Journal.VerifyRules").reported_warnings == {"unknown-node": 1}
+
+
 def test_export_keeps_the_joined_nodes_and_the_removed_ones():
     driver = autoscaled()
     for number in range(4):
