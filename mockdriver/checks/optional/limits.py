@@ -29,6 +29,8 @@ class _Told:
     shortest: bytes = b""
     """Serialized responses: the latest one, and the one that listed the fewest volumes."""
     shortest_length: float = inf
+    node_side: float = 0
+    """The limit from NodeGetInfo, from which the driver has already deducted non-CSI disks."""
 
 
 class Limits:
@@ -41,20 +43,19 @@ class Limits:
 
     def tell(self, node_id: str, response: _Lookup, data: bytes) -> None:
         """Record a ControllerGetNodeInfo response. `data` is its serialized form."""
-        told = self._nodes.get(node_id)
-        if told is None:
-            told = self._nodes[node_id] = _Told()
-        elif data == told.latest:  # Periodic lookups are frequent, and rarely show a change.
+        told = self._nodes.get(node_id) or _Told()
+        if told.max_volumes and data == told.latest:  # Periodic lookups rarely show a change.
             return
         limit = response.max_volumes_per_node
         told.max_volumes, told.latest = max(told.max_volumes, limit if limit > 0 else inf), data
         if (length := len(response.published_volumes)) < told.shortest_length:
             told.shortest, told.shortest_length = data, length
+        self._nodes[node_id] = told
 
     def tell_node_side(self, response: csi_pb2.NodeGetInfoResponse) -> None:
-        """Record a NodeGetInfo response, which is like a lookup that lists no volumes."""
-        lookup = _Lookup(max_volumes_per_node=response.max_volumes_per_node)
-        self.tell(response.node_id, lookup, lookup.SerializeToString())
+        told, limit = self._nodes.get(response.node_id) or _Told(), response.max_volumes_per_node
+        told.node_side = max(told.node_side, limit if limit > 0 else inf)
+        self._nodes[response.node_id] = told
 
     def check(self, call: Call) -> Violations | None:
         """Return a finding if the CO has already filled the node of a publish request."""
@@ -67,14 +68,15 @@ class Limits:
             return None  # A repeated call needs no further slot.
         recorded = self._history.steps.volumes_on(node_id)
         absent = sum((volume_id, node_id) not in store.attachments for volume_id in recorded)
-        if store.attachments_on.size(node_id) + absent <= told.max_volumes:
+        if store.attachments_on.size(node_id) + absent <= max(told.max_volumes, told.node_side):
             return None  # `absent` includes the requested volume.
         in_use = self._slots_in_use(call)
         deducted = self._non_csi_count(node_id, told)
-        limit = max(0, int(told.max_volumes) - deducted)
+        limit = int(max(told.node_side, told.max_volumes - deducted))
         if len(in_use) < limit:
             return None
-        formula = f" ({told.max_volumes} reported - {deducted} non-CSI)" if deducted else ""
+        is_computed = deducted and limit == max(0, told.max_volumes - deducted)
+        formula = f" ({told.max_volumes:.0f} reported - {deducted} non-CSI)" if is_computed else ""
         detail = (
             f"node {single_quoted(node_id)} already has {plural(len(in_use), 'CSI volume')}, "
             f"and the CO was told a limit of {limit}{formula}"
