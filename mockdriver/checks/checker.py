@@ -16,7 +16,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule, Violations
 from mockdriver.request_errors import DriverError, PathInTheWay
 from mockdriver.runtime import Runtime
 
@@ -96,6 +96,11 @@ class RuleChecker:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
         self._driver = self.optional.driver = self._retries.driver = driver
         self._history.capabilities.set_actual(driver.config.capabilities)
+
+    def due_unstages(self) -> list[Violations]:
+        """Return the findings that DELETE_BEFORE_UNSTAGE excuses only once an unstage follows."""
+        with self._lock:
+            return list(filter(self._journal.covers, self._history.due_unstages.values()))
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""

@@ -24,6 +24,7 @@ from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES, NODE_EX
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal import Journal
+from mockdriver.journal.violations import Violations
 
 MAX_NODES = 50_000
 MAX_NODE_IDS = MAX_NODE_TOPOLOGIES = 8
@@ -97,6 +98,8 @@ class History:
         self.told_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
         """The topologies that a fault may have changed in a listing of each volume."""
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
+        self.due_unstages = BoundedDict[str, Violations](MAX_RECORDS)
+        """The finding for each deleted volume that may be staged, until the CO unstages it."""
 
     def size_of(self, volume_id: str) -> int:
         """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
@@ -179,6 +182,8 @@ class History:
                 volume.unexpanded = None
         elif call.rpc in STEP_RPCS or call.rpc == "DeleteVolume":
             volume_id = call.request.volume_id
+            if volume_id in self.due_unstages and volume_id not in self.steps:
+                del self.due_unstages[volume_id]
             volume = self.volumes.get(volume_id)
             if (
                 volume is not None

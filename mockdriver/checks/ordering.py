@@ -11,7 +11,7 @@ from mockdriver.cloud import InstanceState
 from mockdriver.driver import access, inline_volumes
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.context import DriverContext
-from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule
+from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule, Violations
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
 
@@ -105,6 +105,11 @@ def delete_order(call: Call, history: History, driver: DriverContext) -> Finding
     for finding in _report(Rule.TEARDOWN_ORDER, uses, driver):
         deviation = finding.deviation or (None if is_published else Deviation.DELETE_BEFORE_UNSTAGE)
         yield finding.as_warning(Hazard.DELETE_IN_USE)._replace(deviation=deviation)
+        # The leak check finds a mount that stays, but not one that a timeout has left in doubt.
+        if not finding.deviation and not any(item.exists for item in uses):
+            history.due_unstages[call.request.volume_id] = Violations(
+                Hazard.DELETE_IN_USE, 1, call.sequence, call.rpc, finding.detail, None, finding.rule
+            )
 
 
 def offline_expansion(call: Call, history: History, driver: DriverContext) -> Findings:

@@ -10,7 +10,15 @@ from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
 from mockdriver.control.v1 import journal_pb2 as pb
-from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
+from mockdriver.journal.violations import (
+    PRESETS,
+    Deviation,
+    Hazard,
+    OptionalCheck,
+    Rule,
+    Violations,
+    merge,
+)
 from mockdriver.message_text import plural
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
@@ -36,6 +44,8 @@ class VerdictRpcs:
         tolerated = _tolerated(request)
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
+        if Deviation.DELETE_BEFORE_UNSTAGE in tolerated:
+            tallies += self._state.checks.rules.due_unstages()
         reported = merge(
             item
             for item in tallies
