@@ -63,6 +63,8 @@ class UsageRecord:
     """The name and the warning of each added fault that has not fired. A restart removes them."""
     fired: tuple[str, ...] = ()
     """The names of the scenario's faults that have fired. A restart installs them again."""
+    warnings: tuple[str, ...] = ()
+    """The warnings about all unfired faults, for a fixture whose server has crashed."""
 
 
 class UsageTracker:
@@ -113,6 +115,7 @@ class UsageTracker:
         return UsageRecord(
             tuple((item.name, item.warning) for item in added),
             tuple(sorted(self._fired_from_scenario)),
+            tuple(item.warning for item in self.unfired(installed, added_only=False)),
         )
 
     def inherit(self, earlier: UsageRecord, installed: Sequence[Usage]) -> None:
