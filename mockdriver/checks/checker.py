@@ -9,9 +9,11 @@ from google.protobuf.message import Message
 from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
+from mockdriver.checks.optional.concurrency import VOLUME_RPCS
 from mockdriver.checks.origins import Origins
 from mockdriver.checks.retries import Retries
-from mockdriver.checks.steps import Call
+from mockdriver.checks.steps import STEP_RPCS, Call
+from mockdriver.checks.tables import StoredTables, Tables
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
@@ -70,6 +72,9 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
 They run before faults apply, so no fault can hide a violation.
 """
 
+_ROUTINE_RPCS = frozenset({"CreateVolume", "DeleteVolume", *STEP_RPCS})
+"""The RPCs whose plain success needs no write, because `History.resume` can infer it."""
+
 
 class RuleChecker:
     def __init__(
@@ -79,6 +84,7 @@ class RuleChecker:
         self._journal = journal
         self._origins = origins
         self._lock = runtime.lock()
+        self._stored: StoredTables | None = None
         self._start_history()
         self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
@@ -87,6 +93,31 @@ class RuleChecker:
         with self._lock:
             self._start_history()
             self.optional.reset(self._history)
+            if self._stored is not None:
+                self._stored.follow(self.tables())
+
+    def tables(self) -> Tables:
+        """Return what a restarted server must know to judge the next calls."""
+        return {**self._history.tables, **self._retries.tables, **self.optional.tables}
+
+    def resume(self, stored: StoredTables, after: int) -> None:
+        """Continue with `tables` that earlier processes have filled since the call `after`."""
+        self._stored = stored
+        stored.follow(self.tables())
+        self._history.resume(after)
+        self._retries.resume()
+        self.optional.resume()
+
+    def store(self, call: Call | None = None, *, is_routine: bool = False) -> None:
+        """Write the changed `tables` to the state file, with those of the volume of `call`."""
+        if self._stored is None:
+            return
+        if call is not None and call.rpc in VOLUME_RPCS:
+            tables = self._history.tables
+            for table in tables["volumes"], tables["steps"], self.optional.tables["expansions"]:
+                table.touch(getattr(call.request, "volume_id", ""))
+        if not is_routine or self._stored.is_stale or self._retries.has_failures():
+            self._stored.flush()
 
     def _start_history(self) -> None:
         self._history = History(self._driver, self._journal, self._origins)
@@ -119,6 +150,8 @@ class RuleChecker:
             self._record(entry, self._retries.succeed(call, response))
             self.optional.succeed(call, response, data)
             self._history.succeed(call, response, data, has_fault=bool(entry.faults))
+        is_plain = not (entry.faults or entry.notes or entry.warnings)
+        self.store(call, is_routine=is_plain and call.rpc in _ROUTINE_RPCS)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         """Record the spec violation, if any, for which the driver rejected a request.
@@ -145,6 +178,7 @@ class RuleChecker:
             self._record(entry, self._retries.fail(call, error, code))
             self.optional.fail(call, error, code)
             self._history.fail(call, code)
+        self.store(call)
 
     def _record(self, entry: Entry, findings: Findings) -> None:
         for finding in findings:

@@ -59,10 +59,16 @@ class CoChecks(CallObserver):
 
     def starting(self, call: _Observed, caller: RpcContext) -> None:
         call.origin = self.origins.track(caller.entry, call.parsed.request)
-        if call.origin is not None:
-            caller.on_block = partial(self.origins.block, call.origin)
+        caller.on_block = partial(self._blocking, caller.entry, call)
         if call.parsed.rpc in CHECKED_RPCS:
             self.rules.optional.start(call.parsed, caller)
+
+    def _blocking(self, entry: Entry, call: _Observed) -> None:
+        """Store what the next process needs if this one is killed while a call waits."""
+        self._journal.note_eventful(entry.rpc)
+        self.rules.store(call.parsed)
+        if call.origin is not None:
+            self.origins.block(call.origin)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)

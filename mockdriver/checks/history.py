@@ -12,15 +12,19 @@ from mockdriver.checks.steps import (
     MAX_RECORDS,
     SETUP,
     STEP_RPCS,
-    BoundedDict,
     Call,
     Step,
     Steps,
     step_of,
 )
+from mockdriver.checks.tables import BoundedDict, Tables
 from mockdriver.checks.told_capabilities import SERVICES, ToldCapabilities
 from mockdriver.driver.access import is_out_of_band
-from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES, NODE_EXPAND_VOLUME
+from mockdriver.driver.capabilities import (
+    LIST_VOLUMES_PUBLISHED_NODES,
+    NODE_EXPAND_VOLUME,
+    STAGE_UNSTAGE_VOLUME,
+)
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal import Journal
@@ -100,6 +104,27 @@ class History:
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
         self.due_unstages = BoundedDict[str, Violations](MAX_RECORDS)
         """The finding for each deleted volume that may be staged, until the CO unstages it."""
+        self.tables: Tables = {
+            **self.steps.tables,
+            **{name: item for name, item in vars(self).items() if isinstance(item, BoundedDict)},
+            "capabilities": self.capabilities.misreported,
+        }
+
+    def resume(self, after: int) -> None:
+        """Continue with the `tables` of earlier processes, which cover the calls since `after`.
+
+        A volume that they lack had only routine calls, whose responses follow from its resources.
+        """
+        self.capabilities.set_actual(self.capabilities.actual)
+        self.steps.resume()
+        for item in [item for item in self._origins.leaks(after) if item.id not in self.volumes]:
+            if item.rpc == "CreateVolume" and item.acknowledged:
+                self.volumes[item.id] = VolumeHistory({}, capacity_bytes=self._actual_size(item.id))
+            elif item.rpc in SETUP:
+                self.steps.adopt(item.id, Step(SETUP[item.rpc], item.node_id, item.path))
+                volume = self._volume(item.id)
+                if item.kind == "attachment":
+                    volume.publish_contexts[item.node_id] = {}
 
     def size_of(self, volume_id: str) -> int:
         """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
@@ -182,7 +207,8 @@ class History:
                 volume.unexpanded = None
         elif call.rpc in STEP_RPCS or call.rpc == "DeleteVolume":
             volume_id = call.request.volume_id
-            if volume_id in self.due_unstages and volume_id not in self.steps:
+            # The attempt counts, because the unstage of a deleted volume can fail.
+            if volume_id in self.due_unstages and call.rpc == self._last_teardown():
                 del self.due_unstages[volume_id]
             volume = self.volumes.get(volume_id)
             if (
@@ -193,6 +219,10 @@ class History:
                 and not self._actual_size(volume_id)
             ):
                 del self.volumes[volume_id]
+
+    def _last_teardown(self) -> str:
+        stages = STAGE_UNSTAGE_VOLUME in self.capabilities.on
+        return "NodeUnstageVolume" if stages else "NodeUnpublishVolume"
 
     def _node_info(self, call: Call, response: Any) -> None:
         self.node_ids[response.node_id] = None
@@ -254,6 +284,7 @@ class History:
         volume.volume_context = dict(response.volume.volume_context)
         volume.capacity_bytes = response.volume.capacity_bytes
         volume.topologies = segments_of(response.volume.accessible_topology)
+        self.volumes.touch(response.volume.volume_id)
 
     def _deleted(self, call: Call, response: Any) -> None:
         if volume := self.volumes.get(call.request.volume_id):
@@ -300,9 +331,10 @@ class History:
     def _snapshot_deleted(self, call: Call, response: Any) -> None:
         request = call.request
         for id in [request.snapshot_id] if call.rpc == "DeleteSnapshot" else request.snapshot_ids:
-            self.snapshots.pop(id, None)
-            if not self.snapshot_groups.get(id):
-                self.snapshot_groups.pop(id, None)
+            if id in self.snapshots:
+                del self.snapshots[id]
+            if self.snapshot_groups.get(id) == "":
+                del self.snapshot_groups[id]
 
     def _volume(self, volume_id: str) -> VolumeHistory:
         volume = self.volumes.get(volume_id)

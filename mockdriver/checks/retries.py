@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from hashlib import blake2b
 from itertools import chain, takewhile
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 from mockdriver.checks.history import History, Segments, segments_of
 from mockdriver.checks.origins import cloud_resource
-from mockdriver.checks.steps import UNKNOWN_OUTCOME, BoundedDict, Call
+from mockdriver.checks.steps import UNKNOWN_OUTCOME, Call
+from mockdriver.checks.tables import BoundedDict, Tables
 from mockdriver.checks.topologies import mismatch, of_zones
 from mockdriver.cloud.errors import DiskTypeLimitExceeded, Throttled
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.fault_layer import is_injected
+from mockdriver.driver.rpcs import RPCS
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal import Journal
 from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
@@ -86,25 +90,43 @@ class Retries:
         self.driver = driver
         self._history = history
         self._journal = journal
-        self._failures: dict[str, BoundedDict[int, _Failure]] = {}
+        self._failures = {rpc.name: BoundedDict[int, _Failure](MAX_FAILURES) for rpc in RPCS}
         self._remedies = BoundedDict[tuple[str, str], int](MAX_REMEDIES)
         """The journal's sequence number when each remedy last succeeded on a resource or node."""
-        self._capacities = BoundedDict[frozenset[tuple[str, str]], tuple[int, int]](MAX_REMEDIES)
+        self._capacities = BoundedDict[tuple[tuple[str, str], ...], tuple[int, int]](MAX_REMEDIES)
         """By topology, the journal's sequence number and the bytes of the latest GetCapacity."""
+        self.tables: Tables = {
+            **{f"failed {rpc}": failures for rpc, failures in self._failures.items()},
+            "remedies": self._remedies,
+            "capacities": self._capacities,
+        }
+
+    def has_failures(self) -> bool:
+        return any(self._failures.values())
+
+    def resume(self) -> None:
+        """Drop the failures that a deletion may have fixed. A restart forgets what was deleted."""
+        newest = {rpc: at for (rpc, _), at in sorted(self._remedies.items(), key=itemgetter(1))}
+        for rpc, failures in self._failures.items():
+            for key, failure in list(failures.items()):
+                remedy = next(iter(_REMEDIES.get((rpc, failure.code), ())), "")
+                if remedy.startswith("Delete") and newest.get(remedy, 0) >= failure.sequence:
+                    del failures[key]
 
     def succeed(self, call: Call, response: Any) -> Findings:
         """Check and record a response, before the history does."""
-        if self._failures.get(call.rpc):
+        if self._failures[call.rpc]:
             yield from self._check(call, request_key(call), "OK")
         sequence = self._journal.sequence
         if call.rpc in _REMEDY_RPCS:
             self._remedies[call.rpc, _subject(call.rpc, call)] = sequence
         if call.rpc == "GetCapacity":
             [segments] = segments_of([call.request.accessible_topology])
-            self._capacities[frozenset(segments.items())] = sequence, response.available_capacity
-        elif call.rpc == "ControllerUnpublishVolume" or self._failures.get(
-            "ControllerPublishVolume"
-        ):
+            self._capacities[tuple(sorted(segments.items()))] = (
+                sequence,
+                response.available_capacity,
+            )
+        elif call.rpc == "ControllerUnpublishVolume" or self._failures["ControllerPublishVolume"]:
             for node_id in self._nodes_with_free_slot(call, response):
                 self._remedies["free slot", node_id] = sequence
 
@@ -125,8 +147,7 @@ class Retries:
             may_repeat = (
                 code == "INVALID_ARGUMENT" and call.rpc in _MAY_REPEAT_INVALID and not is_malformed
             )
-            failures = self._failures.setdefault(call.rpc, BoundedDict(MAX_FAILURES))
-            failures[key] = _Failure(
+            self._failures[call.rpc][key] = _Failure(
                 code, call.sequence, injected, may_repeat, self._journal.sequence
             )
 
@@ -136,7 +157,7 @@ class Retries:
         `key` is the request's hash, and `code` is this call's status. `inconclusive` means that
         this status does not show whether the earlier cause remains.
         """
-        earlier = self._failures[call.rpc].get(key) if call.rpc in self._failures else None
+        earlier = self._failures[call.rpc].get(key)
         if earlier is None or call.sequence <= earlier.newest_call:
             return
         # A retry is blind if the CO repeated the request while the cause of the error remained. The
@@ -209,8 +230,9 @@ class Retries:
 
 
 def request_key(call: Call) -> int:
-    """Return a hash that is equal for a request and its unchanged retries."""
-    return hash((call.node_id, call.request.SerializeToString(deterministic=True)))
+    """Return a hash that is equal for a request and its unchanged retries, in any process."""
+    request = call.request.SerializeToString(deterministic=True)
+    return int.from_bytes(blake2b(f"{call.node_id}\0".encode() + request, digest_size=8).digest())
 
 
 def _subject(remedy: str, call: Call) -> str:

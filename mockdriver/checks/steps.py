@@ -7,11 +7,14 @@ for a step, as for volumes that a scenario starts with, the actual state is used
 
 from __future__ import annotations
 
-from collections import OrderedDict
+import json
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeVar
+from typing import Annotated, Any, NamedTuple
 
+from pydantic import BeforeValidator, PlainSerializer, WrapSerializer
+
+from mockdriver.checks.tables import BoundedDict, Tables
 from mockdriver.checks.told_capabilities import ToldCapabilities
 from mockdriver.cloud import AttachmentState
 from mockdriver.cloud.resources import NO_TAGS
@@ -47,24 +50,6 @@ _PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
 _NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
 UNKNOWN_OUTCOME = _NO_RESPONSE | {"UNAVAILABLE", "ABORTED"}
 """The status codes that leave open whether the operation happened. Other errors are final."""
-
-
-_Key = TypeVar("_Key")
-_Value = TypeVar("_Value")
-
-
-class BoundedDict(OrderedDict[_Key, _Value]):
-    """Drops the least recently assigned item when it exceeds `limit` items."""
-
-    def __init__(self, limit: int) -> None:
-        super().__init__()
-        self._limit = limit
-
-    def __setitem__(self, key: _Key, value: _Value) -> None:
-        super().__setitem__(key, value)
-        self.move_to_end(key)
-        if len(self) > self._limit:
-            self.popitem(last=False)
 
 
 class Call(NamedTuple):
@@ -152,6 +137,12 @@ class _Record:
     """
 
 
+# JSON has only string keys. The copy lets other calls change the records during serialization.
+_StepKey = Annotated[Step, BeforeValidator(json.loads), PlainSerializer(json.dumps)]
+_Copied = WrapSerializer(lambda items, serialize: serialize(items.copy()))
+_RecordsByNode = Annotated[dict[str, Annotated[dict[_StepKey, _Record], _Copied]], _Copied]
+
+
 class Steps:
     """The steps of all volumes. Not thread-safe."""
 
@@ -162,10 +153,26 @@ class Steps:
         self._mounts = context.mounts
         self._capabilities = capabilities
         self._journal = journal
-        self._volumes = BoundedDict[str, dict[str, dict[Step, _Record]]](MAX_RECORDS)
+        self._volumes = BoundedDict[str, _RecordsByNode](MAX_RECORDS)
         self._volume_by_path = BoundedDict[tuple[str, str], str](MAX_RECORDS)
         self._volumes_by_node = BoundedDict[str, dict[str, None]](MAX_RECORDS)
         """The volumes that have a record of an attachment on each node."""
+        self.tables: Tables = {"steps": self._volumes, "paths": self._volume_by_path}
+
+    def resume(self) -> None:
+        """Index an earlier process's records, and fail the calls that it left in flight."""
+        for volume_id, nodes in self._volumes.items():
+            for step, record in (item for records in nodes.values() for item in records.items()):
+                if step.state == ATTACHED:
+                    self._volumes_by_node.setdefault(step.node_id, {})[volume_id] = None
+                for call in record.running:
+                    record.doubt = _after_error(record.doubt, call._replace(code="UNAVAILABLE"))
+                record.running = ()
+
+    def adopt(self, volume_id: str, step: Step) -> _Record:
+        """Record that the CO knows the actual state of a step."""
+        belief = self.belief(volume_id, step)
+        return self._put(volume_id, step, _Record(belief.done, 0, belief.tags))
 
     def __contains__(self, volume_id: str) -> bool:
         return volume_id in self._volumes
@@ -223,10 +230,7 @@ class Steps:
         """
         volume_id, is_setup = call.request.volume_id, call.rpc in SETUP
         for step in self._steps_of(call):
-            record = self._records(volume_id, step.node_id).get(step)
-            if record is None:
-                belief = self.belief(volume_id, step)
-                record = self._put(volume_id, step, _Record(belief.done, 0, belief.tags))
+            record = self._records(volume_id, step.node_id).get(step) or self.adopt(volume_id, step)
             record.sequence = self._journal.sequence
             if record.done != is_setup:
                 record.running += (Doubt(call.sequence, call.rpc, RUNNING),)
@@ -283,6 +287,7 @@ class Steps:
             self._drop_if_redundant(volume_id, step)
         elif record.done:
             record.was_unlisted = True
+        self._volumes.touch(volume_id)
 
     def forget_undone(self, volume_id: str) -> None:
         """Drop the records that a deleted volume no longer needs."""

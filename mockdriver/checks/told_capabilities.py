@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from mockdriver.checks.tables import BoundedDict
 from mockdriver.driver.capabilities import ALL, CONTROLLER_SERVICE, Capabilities, Capability
 
 SERVICES = {
@@ -24,21 +25,22 @@ class ToldCapabilities:
     """
 
     def __init__(self, actual: Capabilities) -> None:
-        self._misreported: set[Capability] = set()
+        self.misreported = BoundedDict[Capability, None](2 * len(ALL))
         self.set_actual(actual)
 
     def set_actual(self, actual: Capabilities) -> None:
         self.actual = actual
-        self.on = frozenset(actual) - self._misreported
-        self.off = frozenset(ALL) - frozenset(actual) - self._misreported
+        self.on = frozenset(actual) - set(self.misreported)
+        self.off = frozenset(ALL) - frozenset(actual) - set(self.misreported)
 
     def tell(self, rpc: str, response: Any) -> None:
         """Record the response of one of the SERVICES."""
         service = SERVICES[rpc]
         told = {Capability(service, name) for name in _names(response)}
-        self._misreported |= told ^ {item for item in self.actual if item.service == service}
-        if CONTROLLER_SERVICE in self._misreported:
-            self._misreported |= {item for item in self.actual if item.service == "controller"}
+        wrong = told ^ {item for item in self.actual if item.service == service}
+        if CONTROLLER_SERVICE in wrong:
+            wrong |= {item for item in self.actual if item.service == "controller"}
+        self.misreported.update(dict.fromkeys(wrong))
         self.set_actual(self.actual)
 
 

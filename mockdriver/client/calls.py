@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC
+from functools import partial
 from itertools import takewhile
 from typing import Any, TypeAlias, cast, get_args
 
@@ -25,7 +26,12 @@ from mockdriver.client.encoding import (
 )
 from mockdriver.client.errors import CallsNotAsExpected as CallsNotAsExpected  # noqa: PLC0414 - its import path in earlier releases
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.partial_results import EvidenceMissing, PartialCount, PartialList
+from mockdriver.client.partial_results import (
+    CountSinceRestart,
+    EvidenceMissing,
+    PartialCount,
+    PartialList,
+)
 from mockdriver.client.warning_reporter import WarningReporter, blank_warnings
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.deprecated import warn
@@ -128,9 +134,15 @@ class Calls:
 
         If the journal has dropped calls, the count may be too low, so reading it warns. The checks
         `==`, `<`, `<=` and `not` then raise EvidenceMissing instead of returning True, because the
-        real count may be higher.
+        real count may be higher. After a restart, only a check that the earlier calls could change
+        warns.
         """
         response = self._count()
+        if response.restart_gap and not response.incomplete:
+            self._check(response, has_match=True)
+            count = CountSinceRestart(response.count)
+            count.warn = partial(self._warnings.report, [response.restart_gap])
+            return count
         self._check(response)
         problem = self._warn_if_incomplete(response.incomplete)
         return PartialCount(response.count, problem) if problem else response.count

@@ -6,8 +6,9 @@ upper bound, so `count == 0` and `not calls.list()` raise EvidenceMissing instea
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Self, TypeVar
+import operator
+from collections.abc import Callable, Iterable
+from typing import Any, Self, TypeVar
 
 from mockdriver.client.errors import CallsNotAsExpected
 
@@ -53,6 +54,34 @@ class PartialCount(int):
 
     def __bool__(self) -> bool:
         return not _unproven(int(self) == 0, self._problem)
+
+    __hash__ = int.__hash__
+
+
+def _warning_method(name: str, is_settled: Callable[[int, Any], bool] = lambda *_: False) -> Any:
+    """Return an operator of int that warns, unless a higher count would give the same result."""
+
+    def method(self: CountSinceRestart, other: object) -> object:
+        if type(other) not in (int, float) or not is_settled(int(self), other):
+            self.warn()
+        return getattr(int, name)(self, other)
+
+    return method
+
+
+class CountSinceRestart(int):
+    """A count that lacks an earlier process's calls. `count >= 1` warns only if it is false."""
+
+    warn: Callable[[], None]
+
+    __ge__, __lt__ = (_warning_method(name, operator.ge) for name in ("__ge__", "__lt__"))
+    __gt__, __le__ = (_warning_method(name, operator.gt) for name in ("__gt__", "__le__"))
+    __eq__, __ne__ = (_warning_method(name, operator.gt) for name in ("__eq__", "__ne__"))
+    __add__, __sub__, __mul__ = map(_warning_method, ("__add__", "__sub__", "__mul__"))
+    __radd__, __rsub__, __rmul__ = map(_warning_method, ("__radd__", "__rsub__", "__rmul__"))
+
+    def __bool__(self) -> bool:
+        return bool(self > 0)
 
     __hash__ = int.__hash__
 

@@ -13,6 +13,7 @@ from typing import Any
 from csi_spec import csi_pb2
 from mockdriver.checks.origins import CREATED_KINDS
 from mockdriver.control.messages import to_dict
+from mockdriver.control.verdict_rpcs import reported_findings
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.journal.entry import RUNNING
 from mockdriver.journal.filters import CallFilter
@@ -54,8 +55,11 @@ def _list(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
 
 
 def _expect(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    # The calls that remain are enough to prove a lower bound or an order.
-    is_proven = response.met and (request.HasField("at_least") or request.in_this_order)
+    # The calls that remain are enough to prove a lower bound or an order, or to exceed a bound.
+    if request.HasField("at_least") or request.in_this_order:
+        is_proven = response.met
+    else:
+        is_proven = response.count > max(request.exactly, request.at_most)
     return _NO_GAP if is_proven else _matching(request.filter, earlier)
 
 
@@ -69,7 +73,10 @@ def _is_full(request: Any, response: Any) -> bool:
 
 
 def _rules(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    return earlier.lost_findings, _KEEP_STATE
+    discarded = {item.rpc for item in reported_findings(request, earlier.discarded)}
+    # A violation can also come from a resource that the restart has taken away from the CO.
+    taken = set() if response.met else CREATED_KINDS.keys() & earlier.lost_origins
+    return earlier.lost_findings | discarded | taken, _KEEP_STATE
 
 
 def _leaks(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
@@ -88,7 +95,7 @@ def _matching(filter_message: Any, earlier: SummaryRecord) -> _Gap:
             rpc.name,
             getattr(csi_pb2, f"{rpc.name}Request"),
             getattr(csi_pb2, f"{rpc.name}Response"),
-            uneventful=False,
+            uneventful=rpc.name in earlier.uneventful,
         )
         for rpc in RPCS
         if rpc.name in earlier.rpcs

@@ -83,6 +83,8 @@ class ControlServices:
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
+        if service == "Cloud" and not rpc.startswith(("Get", "List")):
+            self._state.checks.rules.store()  # The cloud will no longer show what the CO was told.
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
         with self._admit("wait") if waits else nullcontext():
             response = self._changes.record(service, rpc, request, lambda: method(request, caller))

@@ -46,11 +46,7 @@ class VerdictRpcs:
         tallies += self._optional_findings(_enabled(request))
         if Deviation.DELETE_BEFORE_UNSTAGE in tolerated:
             tallies += self._state.checks.rules.due_unstages()
-        reported = merge(
-            item
-            for item in tallies
-            if not {item.rule, item.former_rule, item.deviation} & tolerated
-        )
+        reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -145,6 +141,16 @@ class VerdictRpcs:
         if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
             return ""
         return self._journal.outside_window(after)
+
+
+def reported_findings(
+    request: pb.VerifyRulesRequest, tallies: Iterable[Violations]
+) -> list[Violations]:
+    """Return the findings that a request checks for and does not tolerate."""
+    excluded = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
+    return [
+        item for item in tallies if not {item.rule, item.former_rule, item.deviation} & excluded
+    ]
 
 
 def _enabled(request: pb.VerifyRulesRequest) -> set[str]:

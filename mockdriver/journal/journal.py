@@ -11,7 +11,7 @@ from google.protobuf.message import Message
 from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
 from mockdriver.journal.older_calls import OlderCalls, Relevance
-from mockdriver.journal.polling import POLLING_RPCS
+from mockdriver.journal.polling import POLLING_RPCS, is_uneventful
 from mockdriver.journal.summary import Summary, SummaryRecord
 from mockdriver.journal.violations import Finding, OptionalCheck, Rule, Violations
 from mockdriver.message_text import plural
@@ -166,6 +166,8 @@ class Journal:
         with self._lock:
             entry.code = code
             self._in_flight -= 1
+            if not is_uneventful(entry):
+                self._summary.add_eventful(entry.rpc)
             # Comparing sequence numbers shows whether the entry is still in the ring, because only
             # the oldest entries leave it and clear() keeps calls in flight.
             if self._ring and entry.sequence >= self._ring[0].sequence:
@@ -205,6 +207,11 @@ class Journal:
     def covers(self, tally: Violations) -> bool:
         """Return whether a finding is about a call that `clear` has not removed."""
         return tally.sequence > self.cleared_through or tally.sequence in self.carried_over
+
+    def note_eventful(self, rpc: str) -> None:
+        """Record that a call is about to wait, so that a crash can make it fail."""
+        with self._lock:
+            self._summary.add_eventful(rpc)
 
     def note_unread(self, rpc: str) -> None:
         """Record that a call timed out before the server read its request."""

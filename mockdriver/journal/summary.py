@@ -7,7 +7,7 @@ process can then tell which verdicts its missing calls could change.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mockdriver.journal.violations import Deviation, Violations, merge
 
@@ -24,12 +24,16 @@ class SummaryRecord:
     """The RPCs whose findings a restart has lost."""
     lost_origins: frozenset[str] = frozenset()
     """The RPCs for which a restart has lost the record of what they created."""
+    discarded: tuple[Violations, ...] = ()
+    """The findings about a cloud that a restart has discarded."""
+    uneventful: frozenset[str] = frozenset()
+    """The RPCs whose calls all succeeded at once, without a fault or a finding."""
 
 
 class Summary:
     """The RPCs that were called, and a tally of each kind of finding.
 
-    `persist` is called only for a new RPC or a new kind of finding, so most calls write nothing.
+    `persist` is called only for the first call or finding of a kind, so most calls write nothing.
     The journal's lock must be held.
     """
 
@@ -37,6 +41,7 @@ class Summary:
         self.earlier = SummaryRecord()
         """What earlier processes served since the journal was last cleared."""
         self.rpcs: set[str] = set()
+        self._eventful: set[str] = set()
         self.tallies: dict[tuple[str, Deviation | None, str], Violations] = {}
         self._provisional: tuple[Violations, ...] = ()
         self._persist: Callable[[SummaryRecord], None] | None = None
@@ -45,6 +50,7 @@ class Summary:
         """Take over the summary of earlier processes, and pass every change to `persist`."""
         self.earlier = earlier
         self.rpcs |= earlier.rpcs
+        self._eventful |= earlier.rpcs - earlier.uneventful
         for tally in earlier.findings:
             self.add_finding(tally)
         self._persist = persist
@@ -53,6 +59,11 @@ class Summary:
     def add_rpc(self, rpc: str) -> None:
         self.rpcs.add(rpc)
         self._store()
+
+    def add_eventful(self, rpc: str) -> None:
+        if rpc not in self._eventful:
+            self._eventful.add(rpc)
+            self._store()
 
     def add_finding(self, tally: Violations) -> None:
         key = tally.rule, tally.deviation, tally.former_rule
@@ -71,11 +82,15 @@ class Summary:
 
     def clear(self, rpcs_in_flight: Iterable[str]) -> None:
         self.earlier, self.rpcs = SummaryRecord(), set(rpcs_in_flight)
+        self._eventful = set(self.rpcs)
         self.tallies, self._provisional = {}, ()
         self._store()
 
     def _store(self) -> None:
         if self._persist is not None:
             findings = *self.tallies.values(), *self._provisional
-            lost = self.earlier.lost_findings, self.earlier.lost_origins
-            self._persist(SummaryRecord(frozenset(self.rpcs), findings, *lost))
+            rpcs = frozenset(self.rpcs)
+            uneventful = rpcs - self._eventful
+            self._persist(
+                replace(self.earlier, rpcs=rpcs, findings=findings, uneventful=uneventful)
+            )

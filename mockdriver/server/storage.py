@@ -67,7 +67,7 @@ class Storage:
             with option_errors("--volumes-dir", OSError):
                 self._claim.acquire()
         if self._persister is not None:
-            self._persister.start()
+            self._persister.start(self._evidence_dir)
         elif self._evidence_dir is not None:
             keep_evidence_in_directory(self._state, self._evidence_dir)
         for warning in self._warnings:

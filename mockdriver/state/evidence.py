@@ -1,7 +1,8 @@
 """Hands the evidence for verdicts from one server process to the next.
 
 The evidence is the journal's summary and the record of which faults have fired. With `--state`, it
-is stored in the state file. A fixture without a state file names a directory for it instead.
+is stored in the state file, with the tables of the rule checks. A fixture names a directory for it,
+in which it also finds the unfired faults of a server that has crashed.
 `control/restart_gaps.py` decides which verdicts it leaves in doubt.
 """
 
@@ -14,18 +15,23 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
+from mockdriver.checks.tables import Row, Tables
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.faults.targets import rpcs
 from mockdriver.faults.usage import UsageRecord
 from mockdriver.journal.summary import SummaryRecord
 from mockdriver.state.record_json import deserialize, serialize
 from mockdriver.state.server_state import ServerState
+from mockdriver.state.state_file import Key
 
 CALLS, FAULTS = "calls", "faults"
 RECORD_TYPES = {CALLS: SummaryRecord, FAULTS: UsageRecord}
 """The type of each part of the evidence, by the name under which it is stored."""
+
+TABLE_PREFIX = "rules/"
+"""The start of the kind of a record that holds a row of the rule checks' tables."""
 
 Write = Callable[[str, object], None]
 """Stores a record under a name. Raises ChangeNotKept or OSError."""
@@ -66,14 +72,34 @@ def keep_evidence_in_directory(state: ServerState, directory: Path) -> None:
         with suppress(OSError, ValueError):
             stored[name] = deserialize(kind, (directory / name).read_text(encoding="utf-8"))
     if summary := stored.get(CALLS):
-        stored[CALLS] = replace(summary, findings=(), lost_findings=summary.rpcs)
+        discarded = (*summary.discarded, *summary.findings)
+        stored[CALLS] = replace(summary, findings=(), discarded=discarded)
+    keep_evidence(state, stored, partial(write_file, directory), has_origins=False)
 
-    def write(name: str, record: object) -> None:
-        directory.mkdir(mode=0o700, exist_ok=True)
-        # Emptying a file before a write would make ext4 flush it, which takes milliseconds. If the
-        # process is killed during the write, the next one ignores the invalid file.
-        with os.fdopen(os.open(directory / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
-            file.write((serialize(record) or "").encode())
-            file.truncate()
 
-    keep_evidence(state, stored, write, has_origins=False)
+def write_file(directory: Path, name: str, record: object) -> None:
+    directory.mkdir(mode=0o700, exist_ok=True)
+    # Emptying a file before a write would make ext4 flush it, which takes milliseconds. If the
+    # process is killed during the write, the next one ignores the invalid file.
+    with os.fdopen(os.open(directory / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+        file.write((serialize(record) or "").encode())
+        file.truncate()
+
+
+def read_row(tables: Tables, kind: str, key_text: str, text: str) -> Row:
+    """Add a record of the state file to its table."""
+    name = kind.removeprefix(TABLE_PREFIX)
+    key_type, value_type = get_args(tables[name].__orig_class__)
+    key = deserialize(key_type, key_text)
+    tables[name][key] = deserialize(value_type, text) if text else None
+    return name, key
+
+
+def row_record(tables: Tables, name: str, key: object) -> tuple[Key, str | None]:
+    """Return the record that stores or deletes a row. A value of None is an empty record."""
+    key_type, value_type = get_args(tables[name].__orig_class__)
+    record = TABLE_PREFIX + name, str(serialize(key, key_type))
+    try:
+        return record, serialize(tables[name][key], value_type) or ""
+    except KeyError:
+        return record, None

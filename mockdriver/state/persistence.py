@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,6 +21,7 @@ from mockdriver.checks.origins import (
     cloud_resource,
     mount_resource,
 )
+from mockdriver.checks.tables import Row, StoredTables, Tables
 from mockdriver.cloud import API_NAMES, CloudSnapshot, Instance
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.cloud.quotas import Meter
@@ -46,6 +48,9 @@ _HAS_LEDGER: Key = ("process", "has_ledger")
 
 _CLEARED: Key = ("process", "cleared")
 """The record of where the leak check starts. Files from older releases lack it."""
+
+_TABLES_START: Key = ("process", "tables_start")
+"""The record of the last call that an older release served, without storing the rules' tables."""
 
 _EVIDENCE = "evidence"
 """The kind of the records of `evidence.py`. Files from older releases lack them."""
@@ -92,10 +97,11 @@ class StatePersister:
         self._written = Store()
         self.is_new = not self._file.head
         self._mounted: MountsState = {}
-        self._starts = 0 if self.is_new else 1
+        self._starts = 0
         self._cleared: _Cleared | None = None
         self._origins: dict[Resource, int] = {}
         self._evidence: dict[str, object] = {}
+        self._rows: list[Row] = []
         if not self.is_new:
             try:
                 self._mounted = self._read_mounts()
@@ -108,6 +114,8 @@ class StatePersister:
         head, runtime = deserialize(_Head, self._file.head), self._state.runtime
         store, tables = self._written, self._written.tables_by_kind
         unacknowledged, discarded = [], Discarded()
+        self._starts = int(self._file.records.get(_STARTS, 1))
+        rule_tables = self._state.checks.rules.tables()
         for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
                 self._state.agents.apply(
@@ -117,8 +125,6 @@ class StatePersister:
                 node, key = json.loads(str(position))
                 record = deserialize(LEDGER_TYPES[kind], text)
                 self._state.agents.ledger.apply({(kind, node, key): record})
-            elif (kind, position) == _STARTS:
-                self._starts = deserialize(int, text)
             elif (kind, position) == _CLEARED:
                 self._cleared = deserialize(_Cleared, text)
             elif (kind, position) == DISCARDED:
@@ -126,9 +132,15 @@ class StatePersister:
             elif kind == _EVIDENCE:
                 name = str(position)
                 self._evidence[name] = deserialize(evidence.RECORD_TYPES[name], text)
+            elif kind.startswith(evidence.TABLE_PREFIX):
+                self._rows.append(evidence.read_row(rule_tables, kind, str(position), text))
             elif kind == UNACKNOWLEDGED:
                 unacknowledged.append(int(position))
-            elif kind not in _MOUNT_TYPES and (kind, position) != _HAS_LEDGER:
+            elif kind not in _MOUNT_TYPES and (kind, position) not in (
+                _STARTS,
+                _HAS_LEDGER,
+                _TABLES_START,
+            ):
                 record, sequence = _split_origin(tables[kind].type, text)
                 tables[kind].replace(int(position), record)
                 if sequence and (resource := cloud_resource(record)):
@@ -170,7 +182,7 @@ class StatePersister:
         """Create, reset or reopen the file. Raises StateFileError."""
         self._file.open()
 
-    def start(self) -> None:
+    def start(self, evidence_dir: Path | None = None) -> None:
         """Restore the mounts, write the current state, and then write every change."""
         core, mounts = self._state.cloud.core, self._state.mounts
         ledger = self._state.agents.ledger
@@ -194,10 +206,13 @@ class StatePersister:
         evidence.keep_evidence(
             self._state,
             self._evidence,
-            lambda name, record: self._persist_records({(_EVIDENCE, name): record}),
+            partial(self._persist_evidence, evidence_dir),
             has_origins=self._cleared is not None,
         )
-        self._file.write(current | dict.fromkeys(stale))
+        tables_start = self._file.records.get(_TABLES_START, str(self._state.journal.sequence))
+        self._file.write(current | dict.fromkeys(stale) | {_TABLES_START: tables_start})
+        stored = StoredTables(self._rows, self._persist_rows, self._state.runtime.lock())
+        self._state.checks.rules.resume(stored, int(tables_start))
         self._file.records.clear()
         mounts.persist = self._persist_mount
         self._state.agents.persist = self._state.checks.origins.persist = self._persist_records
@@ -274,6 +289,16 @@ class StatePersister:
 
     def _persist_clear(self, through: int, carried_over: frozenset[int]) -> None:
         self._persist_records({_CLEARED: _Cleared(through, carried_over)})
+
+    def _persist_evidence(self, directory: Path | None, name: str, record: object) -> None:
+        self._persist_records({(_EVIDENCE, name): record})
+        if directory is not None:
+            evidence.write_file(directory, name, record)
+
+    def _persist_rows(self, tables: Tables, rows: set[Row]) -> set[Row]:
+        records = {row: evidence.row_record(tables, *row) for row in rows}
+        self._file.write(dict(records.values()))
+        return {row for row, (_, text) in records.items() if text is not None}
 
     def _persist_records(self, changes: Mapping[Any, object]) -> None:
         self._file.write({key: serialize(record) for key, record in changes.items()})

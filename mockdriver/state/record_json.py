@@ -13,11 +13,11 @@ _JSON = ConfigDict(
 )
 
 
-def serialize(record: Any) -> str | None:
-    return None if record is None else _adapter(record.__class__).dump_json(record).decode()
+def serialize(record: Any, kind: Any = None) -> str | None:
+    return None if record is None else _adapter(kind or type(record)).dump_json(record).decode()
 
 
-def deserialize(kind: type, text: str) -> Any:
+def deserialize(kind: Any, text: str) -> Any:
     return _adapter(kind).validate_json(text)
 
 

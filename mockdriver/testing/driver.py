@@ -250,17 +250,19 @@ class Driver(ServerProcess):
 
     def _unfired_faults(self) -> list[str]:
         """Return the warnings about unfired faults. One that a restart discarded appears once."""
-        warnings = Counter(self._query_unfired() if self.is_running else self._lost_faults)
+        warnings = Counter(self._query_unfired())
         warnings -= self._reported_lost_faults
         self._reported_lost_faults = Counter(self._lost_faults)
         return list(warnings.elements())
 
     def _query_unfired(self, *, added_only: bool = False) -> list[str]:
-        """Return the warnings about unfired faults, or [] if the server is unreachable."""
+        """Return the warnings about unfired faults, even if the server has crashed."""
         # Use a separate connection, because the test may have closed `self.control`.
         connection = Connection(self.control_endpoint, _FLUSH_SECONDS, ControlError)
         with connection.channel, suppress(ControlError):
             return list(Faults(connection).CheckFaults(added_only=added_only).warnings)
+        with suppress(OSError, ValueError):  # See state/evidence.py.
+            return list(json.loads((self._directory / "evidence/faults").read_bytes())["warnings"])
         return []
 
     # ------------------------------------------------------------------------------- between tests

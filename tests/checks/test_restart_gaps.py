@@ -1,5 +1,6 @@
 """After a restart, each verdict is either right or warns that its evidence is incomplete."""
 
+import operator
 import shutil
 import subprocess
 import sys
@@ -9,6 +10,7 @@ from random import Random
 import pytest
 
 from mockdriver.client import StrictModeError
+from mockdriver.client.partial_results import CountSinceRestart
 from mockdriver.state.evidence import keep_evidence_in_directory
 from mockdriver.testing import start
 from tests.checks.orchestrator import SCENARIO, Orchestrator, RestartingOrchestrator
@@ -66,7 +68,12 @@ def test_verdict_warns_exactly_if_a_lost_call_could_change_it(tmp_path, seed, ha
         judged = retained + lost if has_state else retained
         rules, leaks = co.control("Journal.VerifyRules"), co.check()
         assert rules.met == ("ListVolumes" not in judged)
-        assert bool(rules.restart_gap) == bool(lost and not has_state)
+        matters = "ListVolumes" in lost or ("CreateVolume" in lost and not rules.met)
+        assert bool(rules.restart_gap) == (matters and not has_state)
+        tolerant = co.control("Journal.VerifyRules", ignore=["field-value", "unchanged-retry"])
+        assert not tolerant.restart_gap
+        failures = co.control("Journal.CountCalls", filter={"code": "!OK"})
+        assert bool(failures.restart_gap) == ("ListVolumes" in lost)
         assert leaks.met == ("CreateVolume" not in judged)
         assert bool(leaks.restart_gap) == ("CreateVolume" in lost and not has_state)
         assert bool(co.control("Diagnostics.GetTimeline").restart_gap) == bool(lost)
@@ -74,8 +81,8 @@ def test_verdict_warns_exactly_if_a_lost_call_could_change_it(tmp_path, seed, ha
             selected = {"filter": {"rpc": rpc}}
             never = co.control("Journal.ExpectCalls", never=True, **selected)
             assert never.met == (rpc not in retained)
+            assert bool(never.restart_gap) == (rpc in lost and never.met)
             for response in (
-                never,
                 co.control("Journal.CountCalls", **selected),
                 co.control("Journal.ListCalls", **selected),
             ):
@@ -162,17 +169,18 @@ def test_strict_fixture_fails_only_on_what_a_restart_leaves_in_doubt():
         driver.csi.identity.Probe()
         probes = driver.calls("Probe")
 
+        driver.verify_rules()
         assert probes
+        assert probes.count >= 1
         assert "Probe" in driver.calls()
         assert probes.last().code == "OK"
         probes.expect(at_least=1)
         driver.calls("Probe", after=driver.mark()).expect(never=True)
         for verdict in (
-            driver.verify_rules,
             driver.expect_no_leaks,
             driver.timeline,
             probes.list,
-            lambda: probes.count,
+            lambda: probes.count == 1,
             lambda: probes.expect(exactly=1),
             lambda: bool(driver.calls("CreateVolume")),
         ):
@@ -215,3 +223,26 @@ def test_ctl_timeline_tells_a_node_from_a_volume_after_a_restart():
     assert "timeline of volume v1" in volume
     assert "restart" in node
     assert "unknown" not in node + volume
+
+
+@pytest.mark.parametrize("name", ["lt", "le", "eq", "ne", "gt", "ge", "add", "sub"])
+def test_count_warns_exactly_if_a_higher_one_would_change_the_result(name):
+    apply, count, warnings = getattr(operator, name), CountSinceRestart(2), []
+    count.warn = lambda: warnings.append("restart")
+    for bound in range(5):
+        warnings.clear()
+        assert apply(count, bound) == apply(2, bound)
+        assert bool(warnings) == any(apply(n, bound) != apply(2, bound) for n in range(3, 9))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_state", [True, False])
+def test_fault_that_never_fired_is_reported_after_the_last_crash(tmp_path, has_state):
+    scenario = {"scenario": "s", "faults": [{"name": "listed", "rpc": "Probe", "code": "INTERNAL"}]}
+    options = ["--state", str(tmp_path / "db")] if has_state else []
+    driver = start(scenario, strict=True, serve_options=options)
+    driver.fail("DeleteVolume", name="added", code="INTERNAL")
+    driver.kill()
+    with pytest.raises(StrictModeError) as raised:
+        driver.stop()
+    assert str(raised.value).count("never fired") == 2

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 
 from mockdriver.checks.optional.pauses import SLOW_SECONDS, Pauses
 from mockdriver.checks.retries import request_key
-from mockdriver.checks.steps import MAX_RECORDS, BoundedDict, Call
+from mockdriver.checks.steps import MAX_RECORDS, Call
+from mockdriver.checks.tables import BoundedDict
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.journal import Journal
 from mockdriver.journal.violations import OptionalCheck, Violations

@@ -13,6 +13,7 @@ from mockdriver.checks.optional.expansion import Expansions
 from mockdriver.checks.optional.limits import Limits
 from mockdriver.checks.origins import Leak
 from mockdriver.checks.steps import PUBLISHED, Call, Step, step_of
+from mockdriver.checks.tables import Tables
 from mockdriver.driver.capabilities import NODE_EXPAND_VOLUME
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
@@ -67,7 +68,13 @@ class OptionalChecker:
         self._backoff = Backoff(self._runtime, self._journal, self._add)
         self._limits = Limits(self.driver.cloud, history)
         self._expansions = Expansions()
+        self.tables: Tables = {**self._limits.tables, "expansions": self._expansions.lost}
         self._store_provisional()
+
+    def resume(self) -> None:
+        """Drop an earlier process's provisional findings, which the journal has made final."""
+        for volume_id in [id for id, lost in self._expansions.lost.items() if lost.finding]:
+            del self._expansions.lost[volume_id]
 
     def start(self, call: Call, caller: RpcContext) -> None:
         """Check a call that has locked its volume, before any fault applies."""

@@ -9,11 +9,11 @@ from mockdriver.checks.steps import (
     MAX_RECORDS,
     MAX_STEPS,
     UNKNOWN_OUTCOME,
-    BoundedDict,
     Call,
     Step,
     step_of,
 )
+from mockdriver.checks.tables import BoundedDict
 from mockdriver.driver.context import DriverContext
 from mockdriver.journal.violations import OptionalCheck, Violations
 

@@ -7,7 +7,8 @@ from math import inf
 
 from csi_spec import csi_pb2
 from mockdriver.checks.history import MAX_NODES, History
-from mockdriver.checks.steps import ATTACHED, Belief, BoundedDict, Call, Step
+from mockdriver.checks.steps import ATTACHED, Belief, Call, Step
+from mockdriver.checks.tables import BoundedDict, Tables
 from mockdriver.cloud import Cloud
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal.entry import RUNNING
@@ -40,6 +41,7 @@ class Limits:
         self._cloud = cloud
         self._history = history
         self._nodes = BoundedDict[str, _Told](MAX_NODES)
+        self.tables: Tables = {"limits": self._nodes}
 
     def tell(self, node_id: str, response: _Lookup, data: bytes) -> None:
         """Record a ControllerGetNodeInfo response. `data` is its serialized form."""

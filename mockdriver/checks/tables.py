@@ -1,0 +1,93 @@
+"""The tables in which the rule checks remember earlier calls, and the tracking of their changes."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, TypeVar
+
+from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.runtime import Lock
+
+_Key = TypeVar("_Key")
+_Value = TypeVar("_Value")
+
+
+class BoundedDict(OrderedDict[_Key, _Value]):
+    """Drops the least recently assigned item when it exceeds `limit` items."""
+
+    __orig_class__: Any
+    """Python sets this to the subscripted class, which has the types of the keys and values."""
+
+    def __init__(self, limit: int) -> None:
+        super().__init__()
+        self._limit = limit
+        self.touch: Callable[[_Key], None] = lambda _: None
+        """Reports a change. Call it after `pop`, or after changing a value in place."""
+
+    def __setitem__(self, key: _Key, value: _Value) -> None:
+        super().__setitem__(key, value)
+        self.move_to_end(key)
+        self.touch(key)
+        if len(self) > self._limit:
+            del self[next(iter(self))]
+
+    def __delitem__(self, key: _Key) -> None:
+        super().__delitem__(key)
+        self.touch(key)
+
+
+Tables = Mapping[str, BoundedDict[Any, Any]]
+"""Tables by name. The names, keys and values are part of the state file's format."""
+
+Row = tuple[str, Any]
+"""The name of a table, and a key in it."""
+
+
+class StoredTables:
+    """Passes the rows that have changed to `write`, which returns those that it did not delete.
+
+    It has its own lock, because a call that is about to block can hold the cloud's.
+    """
+
+    def __init__(
+        self, stored: Iterable[Row], write: Callable[[Tables, set[Row]], set[Row]], lock: Lock
+    ) -> None:
+        self._stored = set(stored)
+        self._write = write
+        self._lock = lock
+        self._tables: Tables = {}
+        self._changed: set[Row] = set()
+        self.is_stale = False
+        """Whether a stored row is wrong. Otherwise, rows are at most missing."""
+
+    def follow(self, tables: Tables) -> None:
+        """Track `tables` instead of the previous ones."""
+        with self._lock:
+            self._tables = tables
+            self._changed = {(name, key) for name, key in self._stored if key not in tables[name]}
+        for name, table in tables.items():
+            table.touch = partial(self._touch, name)
+        self.flush()
+
+    def flush(self) -> None:
+        """Write the changes. If that fails, the next flush has them again."""
+        if not self._changed:
+            return
+        with self._lock, suppress(ChangeNotKept):
+            present = self._write(self._tables, self._changed)
+            self._stored -= self._changed
+            self._stored |= present
+            self._changed, self.is_stale = set(), False
+
+    def _touch(self, name: str, key: object) -> None:
+        row = name, key
+        with self._lock:
+            if row in self._stored:
+                self.is_stale = True
+            elif key not in self._tables[name]:
+                self._changed.discard(row)
+                return
+            self._changed.add(row)

@@ -1,0 +1,107 @@
+"""With a state file, a crash changes no finding of the rule checks."""
+
+from random import Random
+
+import pytest
+
+from mockdriver.driver.in_flight import RpcContext
+from tests.checks.orchestrator import RestartingOrchestrator
+from tests.driver.small_driver import assert_ok
+from tests.requests import CAPABILITY
+from tests.seeds import seeds
+
+REPLIES = {
+    "CreateVolume": {"volume.volume_context": '{"a": "b"}'},
+    "ControllerPublishVolume": {"publish_context": '{"a": "b"}'},
+    "ControllerGetNodeInfo": {"max_volumes_per_node": "1"},
+    "NodeGetInfo": {"node_id": '"alias"'},
+    "NodeGetCapabilities": {"capabilities": "[]"},
+}
+
+
+def requests(id, directory):
+    volume, use = {"volume_id": id}, {"volume_id": id, "volume_capability": CAPABILITY}
+    staging, target = {"staging_target_path": str(directory)}, {"target_path": f"{directory}/pod"}
+    size = {"capacity_range": {"required_bytes": 2**36}}
+    return [
+        ("CreateVolume", {"name": "data", "volume_capabilities": [CAPABILITY]}),
+        ("CreateSnapshot", {"name": "s", "source_volume_id": id}),
+        ("ControllerGetNodeInfo", {"node_id": "i-1"}),
+        ("ControllerGetNodeInfo", {"node_id": "invented"}),
+        ("GetCapacity", {}),
+        ("NodeGetInfo", {}),
+        ("NodeGetCapabilities", {}),
+        *[("ControllerPublishVolume", use | {"node_id": "i-1"})] * 3,
+        ("ControllerPublishVolume", use | {"node_id": "i-1", "volume_context": {"a": "b"}}),
+        ("ControllerUnpublishVolume", volume | {"node_id": "i-1"}),
+        ("ControllerExpandVolume", volume | size),
+        ("NodeExpandVolume", volume | size | {"volume_path": str(directory)}),
+        ("NodeStageVolume", use | staging),
+        ("NodeStageVolume", use | staging | {"publish_context": {"a": "b"}}),
+        ("NodePublishVolume", use | staging | target),
+        ("NodeUnpublishVolume", volume | target),
+        ("NodeUnstageVolume", volume | staging),
+    ]
+
+
+def findings_of_random_calls(directory, seed, *, crashes):
+    directory.mkdir()
+    co, random = RestartingOrchestrator(directory / "db"), Random(seed)
+    id = assert_ok(co.create_volume()).volume.volume_id
+    for _ in range(25):
+        if random.random() < 0.4 and crashes:
+            co.kill_and_restart()
+        rpc, fields = random.choice(requests(id, directory))
+        code = random.choice(["UNAVAILABLE", "DEADLINE_EXCEEDED", "INVALID_ARGUMENT"])
+        actions = [{"code": code}, {"code": code, "when": "after"}, *[None] * 4]
+        if action := random.choice([*actions, rpc in REPLIES and {"reply": REPLIES[rpc]}]):
+            co.control("Faults.CreateFault", fault={"rpc": rpc, "times": 1, **action})
+        co.send(rpc, **fields)
+        verdict = co.control("Journal.VerifyRules", enable=["over-limit"])
+        yield rpc, dict(verdict.violations), dict(verdict.reported_warnings), verdict.restart_gap
+        co.control("Journal.ClearCalls")
+        if random.random() < 0.1:
+            co.control("RebootInstance", id="i-1")
+
+
+@pytest.mark.parametrize("seed", seeds(15))
+def test_findings_are_the_same_with_and_without_crashes(tmp_path, seed):
+    expected = list(findings_of_random_calls(tmp_path / "a", seed, crashes=False))
+    assert list(findings_of_random_calls(tmp_path / "b", seed, crashes=True)) == expected
+
+
+@pytest.mark.parametrize(("is_retried", "expected"), [(False, {"setup-order": 1}), (True, {})])
+def test_call_that_waited_during_a_crash_has_not_succeeded(
+    tmp_path, monkeypatch, is_retried, expected
+):
+    co, left = RestartingOrchestrator(tmp_path / "db"), []
+    use = {
+        "volume_id": assert_ok(co.create_volume()).volume.volume_id,
+        "volume_capability": CAPABILITY,
+    }
+    wait = RpcContext.wait
+
+    def crash_and_wait(caller, until_seconds):
+        left.append(co.control_server.crash())
+        wait(caller, until_seconds)
+
+    monkeypatch.setattr(RpcContext, "wait", crash_and_wait)
+    fault = {"rpc": "ControllerPublishVolume", "when": "after", "delay": "1s"}
+    co.control("Faults.CreateFault", fault=fault)
+    co.send("ControllerPublishVolume", node_id="i-1", **use)
+    co.resume(left[0])
+    if is_retried:
+        co.send("ControllerPublishVolume", node_id="i-1", **use)
+    co.send("NodeStageVolume", staging_target_path=str(tmp_path), **use)
+
+    verdict = co.control("Journal.VerifyRules")
+    assert (verdict.violations, verdict.warnings) == (expected, [])
+
+
+def test_reset_removes_what_the_checks_have_stored(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    co.send("ControllerGetNodeInfo")
+    co.control("State.Reset")
+    co.kill_and_restart()
+    co.send("ControllerGetNodeInfo")
+    assert co.control("Journal.VerifyRules").violations == {"required-field": 1}
