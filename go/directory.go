@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// maxTempDirBytes keeps the path of a server's socket within the limit of 107 bytes.
-const maxTempDirBytes = 107 - len("/mockdriver-4294967295/csi.sock")
+// maxTempDirBytes keeps the path of a server's socket within 103 bytes, the limit on macOS.
+const maxTempDirBytes = 103 - len("/mockdriver-4294967295/csi.sock")
 
 // cleanupScript waits for the end of its input, and removes the directory $1. It never removes
 // recursively, which could delete the files of a mounted volume. If anything but the server's own

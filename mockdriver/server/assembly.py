@@ -48,6 +48,9 @@ from mockdriver.server.threads import require_threads
 from mockdriver.state.ownership.agent_registry import AgentRegistry
 from mockdriver.state.ownership.owned_volumes import OwnedTargets, OwnedVolumes
 
+_MACOS_OPEN_MAX = 10_240
+"""A limit on open files that macOS accepts. It refuses its own hard limit, which is unlimited."""
+
 _log = logging.getLogger("mockdriver")
 
 
@@ -125,9 +128,11 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
 
 def _raise_descriptor_limit() -> None:
     """Raise the soft limit on open files, which is often 1,024, to allow more connections."""
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with suppress(OSError, ValueError):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    for limit in hard, max(soft, _MACOS_OPEN_MAX):
+        with suppress(OSError, ValueError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+            return
 
 
 def _make_server(
