@@ -23,7 +23,7 @@ const housekeepingTimeout = 20 * time.Second
 
 const (
 	// defaultGrace is how long the calls in flight may take to finish when a server stops.
-	defaultGrace = time.Second
+	defaultGrace = 5 * time.Second
 	// stopTimeout is how long a server may take to exit after its grace period.
 	stopTimeout = 5 * time.Second
 )

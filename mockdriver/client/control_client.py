@@ -14,6 +14,7 @@ from mockdriver.client.control_rpcs import CallConditions
 from mockdriver.client.encoding import Duration, duration
 from mockdriver.client.errors import CallsNotAsExpected, ControlError
 from mockdriver.client.faults import Faults
+from mockdriver.client.marks import Numbering, current_number
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.client.timeline import Timeline, missing_events
@@ -130,6 +131,7 @@ class ControlClient:
         """
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self._is_closed = False
+        self._numbering = Numbering()
         self.endpoint = connection.endpoint
         """The server address, for example `unix:///run/csi.sock`."""
         self.channel: grpc.Channel = connection.channel
@@ -153,6 +155,8 @@ class ControlClient:
         Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
+        if "after" in filter:
+            filter["after"] = current_number(filter["after"], self.warnings)
         return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings)
 
     def timeline(
@@ -170,6 +174,7 @@ class ControlClient:
         `mark()`. `limit` defaults to the newest 1,000 events. `polling` includes periodic calls
         such as NodeGetVolumeStats, which are hidden by default. Warns if events may be missing.
         """
+        after = current_number(after, self.warnings)
         response = self.diagnostics.GetTimeline(
             volume_id=volume_id, node_id=node_id, after=after, limit=limit, polling=polling
         )
@@ -193,7 +198,7 @@ class ControlClient:
 
     def mark(self) -> int:
         """Return the newest call's sequence number, to pass as `after` later."""
-        return self.journal.CountCalls().last_sequence
+        return self._numbering.mark(self.journal.CountCalls().last_sequence)
 
     def expect_no_leaks(
         self, *, after: int = 0, timeout_seconds: float = 0, ignore: Sequence[LeakKind] = ()
@@ -204,6 +209,7 @@ class ControlClient:
         `timeout_seconds` is how long to wait for the CO to clean up, and `ignore` lists the kinds
         of resource to tolerate.
         """
+        after = current_number(after, self.warnings)
         result = self.journal.ExpectNoLeaks(
             after=after, timeout=duration(timeout_seconds), ignore=_as_list(ignore)
         )

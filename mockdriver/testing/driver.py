@@ -24,6 +24,7 @@ from mockdriver.client import (
 from mockdriver.client.control_client import Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
+from mockdriver.client.marks import Numbering
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import Connection, open_channel
 from mockdriver.client.warning_reporter import WarningReporter
@@ -91,6 +92,7 @@ class Driver(ServerProcess):
         self._start_timeout_seconds = options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
         self._last_sequence = 0
         """The result of `mark()` when the previous test ended."""
+        self._numbering = Numbering()
         self._control: ControlClient | None = None
         self._csi: CsiStubs | None = None
         self._channels: list[grpc.Channel] = []
@@ -163,6 +165,7 @@ class Driver(ServerProcess):
         """The control API client."""
         if self._control is None:
             self._control = ControlClient(self.control_endpoint, strict=self._strict)
+            self._control._numbering = self._numbering
         return self._control
 
     @property
@@ -287,6 +290,7 @@ class Driver(ServerProcess):
         if source != self._starting_source:
             test.scenario.name, test.scenario.yaml = source.name, source.yaml
         self.control.state.Reset.within(self._start_timeout_seconds)(next_test=test)
+        self._numbering.earlier_calls += max(self._last_sequence, 0)
         self._source = self._starting_source = source
         self._log_start = self._log.stat().st_size
         self._restarts = 0

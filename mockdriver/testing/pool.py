@@ -43,9 +43,11 @@ class Pool:
                 except ControlError as error:
                     # The driver has exited, is still in use or has rejected the scenario, so
                     # discard it. A rejected scenario is the caller's error, and is raised.
-                    driver._discard()
-                    if error.error in _SCENARIO_ERRORS:
-                        raise
+                    try:
+                        if error.error in _SCENARIO_ERRORS:
+                            driver.load(source)  # Callers expect the error of LoadScenario.
+                    finally:
+                        driver._discard()
                 else:
                     return driver
         return Driver(source, options)

@@ -36,7 +36,7 @@ TABLE = {
     "failed_start": Row("fail", ("exited before it was ready", "its log", "three-zones")),
     "long_tmpdir": Row("pass"),
     "stale_explore_socket": Row("pass"),
-    "held_call_at_stop": Row("pass", ("code: UNAVAILABLE", r"--grace-seconds 1(\.0)? ")),
+    "held_call_at_stop": Row("pass", ("code: UNAVAILABLE", r"--grace-seconds [15](\.0)? ")),
     "held_call_at_reuse": Row("pass"),
     "next_test": Row("pass", ("code: OK", "reused: true number: 1 today: true")),
     "client_left_waiting": Row("pass"),
