@@ -14,7 +14,7 @@ const maxTempDirBytes = 103 - len("/mockdriver-4294967295/csi.sock")
 // recursively, which could delete the files of a mounted volume. If anything but the server's own
 // files is left, the program $2 unmounts the volumes and removes the rest, or says why it cannot.
 const cleanupScript = `trap '' HUP INT TERM; read -r line
-command -p rm -f -- "$1/log" "$1/csi.sock"
+command -p rm -f -- "$1/log" "$1/csi.sock" "$1/calls" "$1/faults"
 command -p rmdir -- "$1" 2>/dev/null || [ ! -e "$1" ] || exec "$2" serve --remove-private-directory "$1"`
 
 // privateDirectory is a temporary directory that is removed once every process has closed inUse.
@@ -44,7 +44,7 @@ func newPrivateDirectory(program string) (*privateDirectory, error) {
 	defer reader.Close()
 	shell := exec.Command("/bin/sh", "-c", cleanupScript, "mockdriver-cleanup", path, program)
 	// `go test` reads the binary's output to its end, so it also waits for the shell.
-	shell.Stdin, shell.Stderr = reader, os.Stderr
+	shell.Stdin, shell.Stderr = reader, originalStderr
 	if err := shell.Start(); err != nil {
 		writer.Close()
 		os.Remove(path)

@@ -76,3 +76,24 @@ func TestStaleExploreSocketIsIgnored(t *testing.T) {
 	equal(t, os.WriteFile(file, nil, 0o600), nil) // It refuses connections, as a dead socket does.
 	mockdriver.Reuse(t, threeZones...).Instance(t, "i-a")
 }
+
+func TestAssertionsOfAnExploredSuiteCoverOnlyTheirOwnTest(t *testing.T) {
+	fakeExplore(t, fmt.Sprintf(`{"endpoint": %q}`, mockdriver.Reuse(t, threeZones...).Endpoint))
+	driver := mockdriver.Start(t)
+	leakAndViolate := func(t testing.TB, name string) {
+		driver.Call(t, "csi.v1.Controller/CreateVolume", fmt.Sprintf(`{"name": %q, "accessibility_requirements": {},
+			"volume_capabilities": [{"mount": {}, "access_mode": {"mode": 1}}]}`, name))
+	}
+	leakAndViolate(t, "earlier")
+
+	driver.BeginTest(t)
+
+	driver.ExpectCalls(t, "CreateVolume", nil, mockdriver.Never())
+	driver.VerifyRules(t, nil)
+	driver.ExpectNoLeaks(t, nil)
+	equal(t, len(driver.Timeline(t, nil)), 0)
+	record(t, func(t testing.TB) { driver.ExpectOrder(t, mockdriver.Fields{"rpc": "*"}) }).expectFailure("found none")
+	leakAndViolate(t, "own")
+	record(t, func(t testing.TB) { driver.VerifyRules(t, nil) }).expectFailure("empty-topology: call 2")
+	equal(t, len(driver.Calls(t, "CreateVolume", mockdriver.Fields{"after": -1})), 2)
+}

@@ -75,7 +75,7 @@ func (driver *Driver) Calls(t testing.TB, rpc string, conditions Fields) []Call 
 // "polling". Missing events cause a warning, unless "limit" excludes them.
 func (driver *Driver) Timeline(t testing.TB, conditions Fields) []Event {
 	t.Helper()
-	response := driver.control(t, "Diagnostics/GetTimeline", encode(t, conditions))
+	response := driver.control(t, "Diagnostics/GetTimeline", driver.sinceBegin(t, conditions))
 	events := decode[[]Event](t, response["events"])
 	if response["incomplete"] != "" {
 		driver.warn(t, fmt.Sprintf("the timeline is incomplete: %s", response["incomplete"]))

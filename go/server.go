@@ -78,6 +78,7 @@ func (server *server) launch(options []string) error {
 	defer log.Close()
 
 	arguments, grace := []string{"serve", "--endpoint", socket, "--until-stdin-closes"}, defaultGrace
+	arguments = append(arguments, "--evidence-dir", directory.path)
 	if value := optionValue(options, "grace-seconds"); value == "" {
 		arguments = append(arguments, fmt.Sprint("--grace-seconds=", grace.Seconds()))
 	} else {

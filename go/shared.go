@@ -71,10 +71,28 @@ func (current *loan) share(t testing.TB) (start reportStart, err error) {
 		err = server.control("Journal/ClearCalls", Fields{}, nil)
 	} else {
 		start.after, err = server.lastSequence()
+		if current.sharers == 1 {
+			current.begunAt = start.after
+		}
 	}
 	if err == nil {
 		err = server.control("State/FlushLog", Fields{}, nil)
 	}
 	start.problems, start.log = len(current.problems), server.logSize()
 	return start, err
+}
+
+// sinceBegin encodes conditions, and limits them to the calls since BeginTest if that has kept the
+// earlier ones in the journal.
+func (driver *Driver) sinceBegin(t testing.TB, conditions Fields) Fields {
+	t.Helper()
+	encoded := encode(t, conditions)
+	if current := driver.loan(); current != nil && encoded["after"] == nil {
+		current.mutex.Lock()
+		defer current.mutex.Unlock()
+		if current.begunAt > 0 {
+			encoded["after"] = current.begunAt
+		}
+	}
+	return encoded
 }

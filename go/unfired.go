@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -129,6 +131,7 @@ func (driver *Driver) reportUnfired(t testing.TB, checked checkedFaults, selects
 		}
 		if selects(fault) {
 			if _, seen := reportedFaults.LoadOrStore(faultKey{driver, fault.Number}, true); !seen {
+				reportedFaults.Store(faultKey{driver, warning}, true)
 				warnings = append(warnings, warning)
 			}
 		}
@@ -141,7 +144,7 @@ func (driver *Driver) reportUnfired(t testing.TB, checked checkedFaults, selects
 // endedEarly reports whether a test may have had no chance to trigger its faults.
 func endedEarly(t testing.TB) bool { return t.Failed() || t.Skipped() }
 
-// checkFaults returns nothing if the server does not respond. A fault can make it exit.
+// checkFaults does not fail if the server does not respond. A fault can make it exit.
 func (driver *Driver) checkFaults() (checked checkedFaults) {
 	switch current := driver.loan(); {
 	case current == nil:
@@ -151,9 +154,23 @@ func (driver *Driver) checkFaults() (checked checkedFaults) {
 	case current.server.explored:
 		// The fault that explore injects may never fire, or may keep the test's own from firing.
 	default:
-		_ = current.server.control("Faults/CheckFaults", Fields{}, &checked)
+		if current.server.control("Faults/CheckFaults", Fields{}, &checked) != nil {
+			checked.Warnings = driver.unfiredAtExit(filepath.Dir(current.server.logPath))
+		}
 	}
 	return checked
+}
+
+// unfiredAtExit returns the warnings that a server has left in its --evidence-dir, except those
+// that a test has dealt with. See mockdriver/state/evidence.py.
+func (driver *Driver) unfiredAtExit(directory string) []string {
+	var left struct{ Warnings []string }
+	text, _ := os.ReadFile(filepath.Join(directory, "faults")) // It is missing if there was no fault.
+	_ = json.Unmarshal(text, &left)
+	return slices.DeleteFunc(left.Warnings, func(warning string) bool {
+		_, seen := reportedFaults.Load(faultKey{driver, warning})
+		return seen
+	})
 }
 
 func (driver *Driver) faultCheck() *faultCheck {

@@ -1,8 +1,11 @@
 package mockdriver_test
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"example.com/mockdriver"
 )
@@ -89,4 +92,13 @@ func TestOverlappingTestsKeepEachOthersCallsAndFaults(t *testing.T) {
 	if owner.failed {
 		t.Error(owner.output)
 	}
+}
+
+func TestUnfiredFaultIsReportedAfterACrash(t *testing.T) {
+	record(t, func(t testing.TB) {
+		driver := mockdriver.StartStrict(t)
+		driver.AddFault(t, "DeleteVolume", mockdriver.Fields{"code": "INTERNAL"})
+		driver.AddFault(t, "Probe", mockdriver.Fields{"exit": 1})
+		_ = driver.Conn.Invoke(context.Background(), "/csi.v1.Identity/Probe", &emptypb.Empty{}, &emptypb.Empty{})
+	}).expectFailure("on DeleteVolume never fired")
 }

@@ -76,7 +76,7 @@ def _rules(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
     discarded = {item.rpc for item in reported_findings(request, earlier.discarded)}
     # A violation can also come from a resource that the restart has taken away from the CO.
     taken = set() if response.met else CREATED_KINDS.keys() & earlier.lost_origins
-    return earlier.lost_findings | discarded | taken, _KEEP_STATE
+    return _NO_GAP if request.after else (earlier.lost_findings | discarded | taken, _KEEP_STATE)
 
 
 def _leaks(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:

@@ -46,6 +46,10 @@ class VerdictRpcs:
         tallies += self._optional_findings(_enabled(request))
         if Deviation.DELETE_BEFORE_UNSTAGE in tolerated:
             tallies += self._state.checks.rules.due_unstages()
+        if after := validate(Mark, request.after, "after"):
+            tallies = [item for item in tallies if item.sequence > after]
+            tallies += self._journal.repeated_since(after)
+            calls = min(calls, max(0, self._journal.sequence - after))
         reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
@@ -56,6 +60,7 @@ class VerdictRpcs:
             violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
             warnings=[
                 *map(str, hazards),
+                *filter(None, [self._journal.outside_window(after)]),
                 *([] if self._has_calls() else ["no calls were checked"]),
             ],
             reported_violations=_counts(violations),

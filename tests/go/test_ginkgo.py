@@ -6,7 +6,13 @@ from pathlib import Path
 import pytest
 
 from tests.go.go_client import EXAMPLE
-from tests.go.go_commands import assert_formatted_and_vetted, copy_example, run
+from tests.go.go_commands import (
+    MOCKDRIVER,
+    assert_formatted_and_vetted,
+    copy_example,
+    output_of,
+    run,
+)
 
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
@@ -43,6 +49,28 @@ def test_only_a_failed_spec_prints_a_report_and_only_of_its_own_calls(module):
         assert [name for name in FAILURES if earlier in output[name]] == []
     assert "Probe" not in output["leak"]
     assert Path(failed["own"]["Location"]["FileName"]).name == "failures_test.go"
+
+
+@pytest.fixture(scope="module")
+def passing_suite(tmp_path_factory):
+    binary = tmp_path_factory.mktemp("suite") / "suite.test"
+    output_of(EXAMPLE / "ginkgo", "go", "test", "-vet=off", "-c", "-o", binary)
+    return binary
+
+
+@pytest.mark.extended
+def test_parallel_run_prints_no_warning(module, passing_suite):
+    ginkgo = ("go", "run", "github.com/onsi/ginkgo/v2/ginkgo")
+    output = output_of(module, *ginkgo, "--procs=2", "-v", passing_suite)
+    assert "3 Passed" in output
+    assert "intercept" not in output
+
+
+@pytest.mark.extended
+def test_suite_with_a_shared_driver_can_be_explored(module, passing_suite):
+    options = ("--rpc=DeleteSnapshot", "--kind=slow", "--output=json")
+    output = output_of(module, MOCKDRIVER, "explore", *options, "--", passing_suite)
+    assert "DeleteSnapshot:3:slow" in output
 
 
 @pytest.mark.extended
