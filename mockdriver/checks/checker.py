@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from google.protobuf.message import Message
 
+from csi_spec import csi_pb2
 from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
@@ -102,13 +103,18 @@ class RuleChecker:
 
     def resume(self, stored: StoredTables, after: int) -> None:
         """Continue with `tables` that earlier processes have filled since the call `after`."""
+        # Thousands of nodes can register at once, so a first lookup stores only its response.
+        for node_id, data in self._history.lookups.items():
+            response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
+            self._history.add_node_topology(node_id, response)
+            self.optional.succeed(Call("ControllerGetNodeInfo", None, node_id, 0), response, data)
         self._stored = stored
         stored.follow(self.tables())
         self._history.resume(after)
         self._retries.resume()
         self.optional.resume()
 
-    def store(self, call: Call | None = None, *, is_routine: bool = False) -> None:
+    def store(self, call: Call | None = None) -> None:
         """Write the changed `tables` to the state file, with those of the volume of `call`."""
         if self._stored is None:
             return
@@ -116,8 +122,16 @@ class RuleChecker:
             tables = self._history.tables
             for table in tables["volumes"], tables["steps"], self.optional.tables["expansions"]:
                 table.touch(getattr(call.request, "volume_id", ""))
-        if not is_routine or self._stored.is_stale or self._retries.has_failures():
-            self._stored.flush()
+        self._stored.flush()
+
+    def _is_inferable(self, entry: Entry, call: Call, stored: StoredTables) -> bool:
+        """Return whether the state file's resources already show what a success told the CO."""
+        if call.rpc not in _ROUTINE_RPCS or entry.faults or entry.notes or entry.warnings:
+            return False
+        id = getattr(call.request, "volume_id", "")
+        return not (
+            stored.is_outdated_by(("volumes", id), ("steps", id)) or self._retries.has_failures()
+        )
 
     def _start_history(self) -> None:
         self._history = History(self._driver, self._journal, self._origins)
@@ -147,11 +161,15 @@ class RuleChecker:
 
     def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
         with self._lock:
+            is_lookup = call.rpc == "ControllerGetNodeInfo"
+            is_first_lookup = is_lookup and call.node_id not in self._history.lookups
             self._record(entry, self._retries.succeed(call, response))
             self.optional.succeed(call, response, data)
             self._history.succeed(call, response, data, has_fault=bool(entry.faults))
-        is_plain = not (entry.faults or entry.notes or entry.warnings)
-        self.store(call, is_routine=is_plain and call.rpc in _ROUTINE_RPCS)
+            if self._stored is not None and is_first_lookup:
+                self._stored.skip(("limits", call.node_id), ("node_topologies", call.node_id))
+        if self._stored is not None and not self._is_inferable(entry, call, self._stored):
+            self.store(call)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         """Record the spec violation, if any, for which the driver rejected a request.

@@ -94,7 +94,7 @@ class History:
         """The node IDs that a fault has put into a response of ListVolumes or GetVolume."""
         self._other_ids = BoundedDict[str, tuple[str, ...]](MAX_NODES)
         """The IDs that a fault made each node report instead of its own."""
-        self._lookups = BoundedDict[str, bytes](MAX_NODES)
+        self.lookups = BoundedDict[str, bytes](MAX_NODES)
         """Each node's latest ControllerGetNodeInfo response, serialized."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
         """The topologies reported for each node. Older ones are kept, as a CO may still use them.
@@ -137,7 +137,7 @@ class History:
 
     def listed_on(self, node_id: str) -> set[str]:
         """Return the volumes that a node's latest lookup listed."""
-        data = self._lookups.get(node_id, b"")
+        data = self.lookups.get(node_id, b"")
         response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
         return {item.volume_id for item in response.published_volumes}
 
@@ -230,13 +230,13 @@ class History:
             self._other_ids[call.node_id] = (*ids[1:], response.node_id)[-MAX_NODE_IDS:]
         # With controller_get_node_info, the CO must ignore this response's topology.
         if not call.request.controller_get_node_info:
-            self._add_node_topology(response.node_id, response)
+            self.add_node_topology(response.node_id, response)
 
     def _looked_up(self, call: Call, response: Any, data: bytes) -> None:
         node_id = call.node_id
-        if data != self._lookups.get(node_id):  # Periodic lookups rarely show a change.
-            self._lookups[node_id] = data
-            self._add_node_topology(node_id, response)
+        if data != self.lookups.get(node_id):  # Periodic lookups rarely show a change.
+            self.lookups[node_id] = data
+            self.add_node_topology(node_id, response)
         if volumes := self.steps.volumes_on(node_id):
             listed = {item.volume_id for item in response.published_volumes}
             for volume_id in list(volumes):
@@ -270,18 +270,20 @@ class History:
     def _capabilities_misreported(self, call: Call, response: Any) -> None:
         self.capabilities.tell(call.rpc, response)
 
-    def _add_node_topology(self, node_id: str, response: Any) -> None:
+    def add_node_topology(self, node_id: str, response: Any) -> None:
         [segments] = segments_of([response.accessible_topology])
         known = self.node_topologies.get(node_id, [])
         if segments not in known:
             # Always keep the first topology, because the node registered with it.
             recent = known[1:][2 - MAX_NODE_TOPOLOGIES :]
             self.node_topologies[node_id] = [*known[:1], *recent, segments]
-            self.topology_keys.update(dict.fromkeys(segments))
+            self.topology_keys.update(
+                {key: None for key in segments if key not in self.topology_keys}
+            )
 
     def _created(self, call: Call, response: Any) -> None:
         volume = self._volume(response.volume.volume_id)
-        volume.volume_context = dict(response.volume.volume_context)
+        volume.volume_context = _copy(response.volume.volume_context)
         volume.capacity_bytes = response.volume.capacity_bytes
         volume.topologies = segments_of(response.volume.accessible_topology)
         self.volumes.touch(response.volume.volume_id)
@@ -302,7 +304,7 @@ class History:
 
     def _attached(self, call: Call, response: Any) -> None:
         contexts = self._volume(call.request.volume_id).publish_contexts
-        contexts[call.node_id] = dict(response.publish_context)
+        contexts[call.node_id] = _copy(response.publish_context)
 
     def _detached(self, call: Call, response: Any) -> None:
         if volume := self.volumes.get(call.request.volume_id):
@@ -343,8 +345,13 @@ class History:
         return volume
 
     def _actual_size(self, volume_id: str) -> int:
-        disk = self._cloud.inspect(lambda store: store.disks.get(volume_id))
+        with self._cloud.core as store:
+            disk = store.disks.get(volume_id)
         return 0 if disk is None else disk.size_bytes
+
+
+def _copy(entries: Mapping[str, str]) -> dict[str, str]:
+    return {key: entries[key] for key in entries}  # dict() is slow for a protobuf map.
 
 
 def _volume_entries(call: Call, response: Any) -> Iterable[Any]:

@@ -52,9 +52,10 @@ def _is_invented(node_id: str, history: History, driver: DriverContext) -> bool:
 def volume_context(call: Call, history: History, _: DriverContext) -> Findings:
     volume = history.volumes.get(call.request.volume_id)
     if volume is not None and (returned := volume.volume_context) is not None:
+        context = call.request.volume_context
         sent = {
-            key: value
-            for key, value in call.request.volume_context.items()
+            key: context[key]
+            for key in context
             if key in returned or not key.startswith(_ADDED_BY_KUBERNETES)
         }
         if sent != returned:

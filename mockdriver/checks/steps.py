@@ -195,11 +195,10 @@ class Steps:
 
     def belief(self, volume_id: str, step: Step) -> Belief:
         record = self._records(volume_id, step.node_id).get(step)
-        tags = self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED).get(step)
+        tags, is_complete = self._actual_step(volume_id, step)
         if record is not None and not record.written_off:
             return self._belief(step, record, tags)
-        done = tags is not None and self._cloud_state(volume_id, step) is not _ATTACHING
-        return Belief(step, done, None, exists=tags is not None, tags=tags or NO_TAGS)
+        return Belief(step, is_complete, None, exists=tags is not None, tags=tags or NO_TAGS)
 
     def attachments(self, volume_id: str) -> list[Belief]:
         """Return the attachments that the CO must assume to exist."""
@@ -377,7 +376,7 @@ class Steps:
         record = records.get(step)
         if record is None or record.done or record.doubt or record.running:
             return
-        if step not in self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED):
+        if self._actual_step(volume_id, step)[0] is None:
             del records[step]
             if step.state == ATTACHED:
                 self._volumes_by_node.get(step.node_id, {}).pop(volume_id, None)
@@ -408,6 +407,17 @@ class Steps:
             steps += [Step(PUBLISHED, node, path) for path in published]
             steps += [Step(STAGED, node, path) for path in staged]
         return dict.fromkeys(steps, NO_TAGS)
+
+    def _actual_step(self, volume_id: str, step: Step) -> tuple[Mapping[str, str] | None, bool]:
+        """Return a step's tags, or None if it does not exist, and whether its setup has ended."""
+        if step.state != ATTACHED:
+            tags = self._actual(volume_id, step.node_id, attachments=False).get(step)
+            return tags, tags is not None
+        with self._cloud.core as store:
+            item = store.attachments.get((volume_id, step.node_id))
+        if item is None or access.is_out_of_band(item.tags):
+            return None, False
+        return item.tags, item.state is not _ATTACHING
 
     def _cloud_state(self, volume_id: str, step: Step) -> AttachmentState | None:
         """Return the state of a step's attachment, or None if the step is a mount or is absent."""

@@ -60,8 +60,7 @@ class StoredTables:
         self._lock = lock
         self._tables: Tables = {}
         self._changed: set[Row] = set()
-        self.is_stale = False
-        """Whether a stored row is wrong. Otherwise, rows are at most missing."""
+        self._is_stale = False
 
     def follow(self, tables: Tables) -> None:
         """Track `tables` instead of the previous ones."""
@@ -80,13 +79,23 @@ class StoredTables:
             present = self._write(self._tables, self._changed)
             self._stored -= self._changed
             self._stored |= present
-            self._changed, self.is_stale = set(), False
+            self._changed, self._is_stale = set(), False
+
+    def is_outdated_by(self, *rows: Row) -> bool:
+        """Return whether a stored row has changed, or is among `rows`."""
+        with self._lock:
+            return self._is_stale or not self._stored.isdisjoint(rows)
+
+    def skip(self, *rows: Row) -> None:
+        """Leave out new rows that the next process can infer."""
+        with self._lock:
+            self._changed -= set(rows) - self._stored
 
     def _touch(self, name: str, key: object) -> None:
         row = name, key
         with self._lock:
             if row in self._stored:
-                self.is_stale = True
+                self._is_stale = True
             elif key not in self._tables[name]:
                 self._changed.discard(row)
                 return

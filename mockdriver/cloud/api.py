@@ -143,7 +143,10 @@ class CloudApi:
             self._meters[name].calls += 1
 
     def describe_instance(self, id: str, caller: CallContext) -> InstanceDescription:
-        return self.describe_instances([id], caller)[0]
+        with self._begin_call("describe_instances", caller, 1) as store:
+            if not store.is_visible(id):
+                raise InstanceNotFound([id])
+            return self._describe_instance(store, id)
 
     def describe_instances(
         self, ids: Sequence[str], caller: CallContext
@@ -416,7 +419,9 @@ class CloudApi:
         core, meter = self._core, self._meters[name]
         with core.lock:
             meter.calls += 1
-            quota, now = self.quota(name), core.runtime.now()
+            if (quota := self.quota(name)) is UNLIMITED:
+                return core
+            now = core.runtime.now()
             if meter.buckets:
                 _drop_stale_buckets(core.store, meter)
             if not meter.take(quota, now, _bucket_keys(core.store, quota, instance, disks)):

@@ -59,7 +59,7 @@ def tags_of(request: csi_pb2.CreateVolumeRequest) -> dict[str, str]:
 
 
 def lowercase_keys(parameters: Mapping[str, str]) -> dict[str, str]:
-    return {key.lower(): value for key, value in parameters.items()}
+    return {key.lower(): parameters[key] for key in parameters}
 
 
 def parameters_json(parameters: Mapping[str, str]) -> str:

@@ -9,9 +9,10 @@ from enum import StrEnum
 from functools import lru_cache
 
 from google.protobuf.message import Message
+from pydantic_core import to_json
 
 from mockdriver.journal.entry import Entry, parse_message
-from mockdriver.journal.records import json_line
+from mockdriver.journal.records import escaped, json_line
 from mockdriver.journal.redaction import go_json, to_redacted_dict
 from mockdriver.runtime.utc import timestamp
 from mockdriver.validation.status_codes import go_name
@@ -109,7 +110,7 @@ def _render(type_: type[Message], body: bytes, go_style: bool, omitted_bytes: in
     data = {} if message is None else go_json(message) if go_style else to_redacted_dict(message)
     if omitted_bytes:
         data["omitted_bytes"] = omitted_bytes
-    return json_line(data, _UNSAFE_IN_GO) if go_style else json_line(data)
+    return escaped(to_json(data).decode(), _UNSAFE_IN_GO if go_style else None)
 
 
 _Render = Callable[[type[Message], bytes, bool, int], str]

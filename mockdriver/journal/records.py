@@ -60,7 +60,10 @@ def json_line(value: Any, unsafe: re.Pattern[str] | None = None) -> str:
     Characters that match `unsafe` are also escaped. By default, these are line breaks and terminal
     controls.
     """
-    text = _encode(value)
+    return escaped(_encode(value), unsafe)
+
+
+def escaped(text: str, unsafe: re.Pattern[str] | None = None) -> str:
     if unsafe is None and text.isascii() and "\x7f" not in text:
         return text
     return (unsafe or _UNSAFE).sub(lambda match: f"\\u{ord(match[0]):04x}", text)

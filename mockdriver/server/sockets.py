@@ -111,6 +111,7 @@ class GrpcServer:
             options=[
                 ("grpc.max_receive_message_length", MAX_RECEIVE_BYTES),
                 ("grpc.so_reuseport", 0),
+                ("grpc.enable_channelz", 0),  # Nothing serves these statistics.
                 # Limit connections to half of the file descriptors. If they ran out, no file could
                 # be opened, and gRPC would log a failed accept every second.
                 ("grpc.max_allowed_incoming_connections", min(descriptors // 2, MAX_CONNECTIONS)),

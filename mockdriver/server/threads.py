@@ -165,7 +165,7 @@ class ThreadPool(ThreadPoolExecutor):
     def _start_calls(self) -> None:
         while call := self._calls.start_next(self._size):
             self._started.put(call)
-        if self._calls.queued:
+        if self._calls.queued and not self._has_queued.is_set():
             self._has_queued.set()
 
     def _block(self, call: Call) -> None:

@@ -65,7 +65,7 @@ _MAX_MAPPING_MIB = 256
 """The limit on the instances' topology and health that one change writes."""
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Head:
     """The state file's header: the clock at the last change, and the ID counters."""
 

@@ -14,7 +14,10 @@ _JSON = ConfigDict(
 
 
 def serialize(record: Any, kind: Any = None) -> str | None:
-    return None if record is None else _adapter(kind or type(record)).dump_json(record).decode()
+    if record is None:
+        return None
+    # The adapter's own dump_json takes longer to pass its defaults than to convert a record.
+    return _adapter(kind or type(record)).serializer.to_json(record).decode()
 
 
 def deserialize(kind: Any, text: str) -> Any:

@@ -35,6 +35,8 @@ _PAGE_BYTES = 4096
 _HEAD = ("head", "")
 _CHECKSUM_BYTES = 16
 
+_to_json = json.JSONEncoder(default=repr, check_circular=False).encode
+
 _DAMAGED = "is damaged; restore it together with its -wal file, or discard it with --reset-state"
 _FOREIGN = "is not a mockdriver state file; choose another path"
 _IN_USE = "is in use by another process"
@@ -241,7 +243,7 @@ def _problem(error: Exception) -> str:
 
 
 def _record_checksum(key: Key, text: Any) -> int:
-    content = json.dumps([*key, text], default=repr).encode()
+    content = _to_json([*key, text]).encode()
     return int.from_bytes(blake2b(content, digest_size=_CHECKSUM_BYTES).digest())
 
 

@@ -98,6 +98,39 @@ def test_call_that_waited_during_a_crash_has_not_succeeded(
     assert (verdict.violations, verdict.warnings) == (expected, [])
 
 
+def test_limit_of_a_first_lookup_survives_several_crashes(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    co.control("AddInstanceType", instance_type={"name": "small", "slots": 1})
+    co.control("ChangeInstance", id="i-1", type="small")
+    id = assert_ok(co.create_volume()).volume.volume_id
+    co.send("ControllerGetNodeInfo", node_id="i-1")
+    for _ in range(2):
+        co.kill_and_restart()
+        co.send(
+            "ControllerPublishVolume", volume_id=id, node_id="i-1", volume_capability=CAPABILITY
+        )
+
+    verdict = co.control("Journal.VerifyRules", enable=["over-limit"])
+    assert verdict.reported_warnings == {"over-limit": 2}
+    assert verdict.violations == {"exhausted-retry": 1}
+
+
+def test_names_of_the_stored_tables_do_not_change(tmp_path):
+    tables = RestartingOrchestrator(tmp_path / "db").state.checks.rules.tables()
+    assert {name for name in tables if not name.startswith("failed ")} == {
+        *("volumes", "steps", "paths", "expansions", "due_unstages", "told_topologies"),
+        *("node_ids", "listed_node_ids", "_other_ids", "lookups", "limits", "node_topologies"),
+        *(
+            "snapshots",
+            "snapshot_groups",
+            "topology_keys",
+            "capabilities",
+            "remedies",
+            "capacities",
+        ),
+    }
+
+
 def test_reset_removes_what_the_checks_have_stored(tmp_path):
     co = RestartingOrchestrator(tmp_path / "db")
     co.send("ControllerGetNodeInfo")

@@ -106,7 +106,9 @@ class CloudClient:
         return type_
 
     def _is_outdated(self, type_: InstanceType) -> bool:
-        return type_ != self._cloud.inspect(lambda store: store.instance_types.get(type_.name))
+        with self._cloud.core.lock:
+            current = self._cloud.core.store.instance_types.get(type_.name)
+        return current is not type_ and current != type_
 
     # Disks
 

@@ -50,5 +50,5 @@ class NodeInfoRpc(ControllerBase):
         )
         published = response.published_volumes
         for volume_id in info.published_volumes:
-            published.add(volume_id=volume_id)
+            published.add().volume_id = volume_id
         return response
