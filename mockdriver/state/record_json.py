@@ -17,7 +17,7 @@ def serialize(record: Any, kind: Any = None) -> str | None:
     if record is None:
         return None
     # The adapter's own dump_json takes longer to pass its defaults than to convert a record.
-    return _adapter(kind or type(record)).serializer.to_json(record).decode()
+    return _adapter(kind or record.__class__).serializer.to_json(record).decode()
 
 
 def deserialize(kind: Any, text: str) -> Any:
