@@ -23,7 +23,7 @@ const housekeepingTimeout = 20 * time.Second
 
 const (
 	// defaultGrace is how long the calls in flight may take to finish when a server stops.
-	defaultGrace = time.Second
+	defaultGrace = 5 * time.Second
 	// stopTimeout is how long a server may take to exit after its grace period.
 	stopTimeout = 5 * time.Second
 )
@@ -78,6 +78,7 @@ func (server *server) launch(options []string) error {
 	defer log.Close()
 
 	arguments, grace := []string{"serve", "--endpoint", socket, "--until-stdin-closes"}, defaultGrace
+	arguments = append(arguments, "--evidence-dir", directory.path)
 	if value := optionValue(options, "grace-seconds"); value == "" {
 		arguments = append(arguments, fmt.Sprint("--grace-seconds=", grace.Seconds()))
 	} else {

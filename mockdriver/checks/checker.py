@@ -6,17 +6,20 @@ from collections.abc import Callable, Mapping
 
 from google.protobuf.message import Message
 
+from csi_spec import csi_pb2
 from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
+from mockdriver.checks.optional.concurrency import VOLUME_RPCS
 from mockdriver.checks.origins import Origins
 from mockdriver.checks.retries import Retries
-from mockdriver.checks.steps import Call
+from mockdriver.checks.steps import STEP_RPCS, Call
+from mockdriver.checks.tables import StoredTables, Tables
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule, Violations
 from mockdriver.request_errors import DriverError, PathInTheWay
 from mockdriver.runtime import Runtime
 
@@ -70,6 +73,9 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
 They run before faults apply, so no fault can hide a violation.
 """
 
+_ROUTINE_RPCS = frozenset({"CreateVolume", "DeleteVolume", *STEP_RPCS})
+"""The RPCs whose plain success needs no write, because `History.resume` can infer it."""
+
 
 class RuleChecker:
     def __init__(
@@ -79,6 +85,7 @@ class RuleChecker:
         self._journal = journal
         self._origins = origins
         self._lock = runtime.lock()
+        self._stored: StoredTables | None = None
         self._start_history()
         self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
@@ -87,6 +94,44 @@ class RuleChecker:
         with self._lock:
             self._start_history()
             self.optional.reset(self._history)
+            if self._stored is not None:
+                self._stored.follow(self.tables())
+
+    def tables(self) -> Tables:
+        """Return what a restarted server must know to judge the next calls."""
+        return {**self._history.tables, **self._retries.tables, **self.optional.tables}
+
+    def resume(self, stored: StoredTables, after: int) -> None:
+        """Continue with `tables` that earlier processes have filled since the call `after`."""
+        # Thousands of nodes can register at once, so a first lookup stores only its response.
+        for node_id, data in self._history.lookups.items():
+            response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
+            self._history.add_node_topology(node_id, response)
+            self.optional.succeed(Call("ControllerGetNodeInfo", None, node_id, 0), response, data)
+        self._stored = stored
+        stored.follow(self.tables())
+        self._history.resume(after)
+        self._retries.resume()
+        self.optional.resume()
+
+    def store(self, call: Call | None = None) -> None:
+        """Write the changed `tables` to the state file, with those of the volume of `call`."""
+        if self._stored is None:
+            return
+        if call is not None and call.rpc in VOLUME_RPCS:
+            tables = self._history.tables
+            for table in tables["volumes"], tables["steps"], self.optional.tables["expansions"]:
+                table.touch(getattr(call.request, "volume_id", ""))
+        self._stored.flush()
+
+    def _is_inferable(self, entry: Entry, call: Call, stored: StoredTables) -> bool:
+        """Return whether the state file's resources already show what a success told the CO."""
+        if call.rpc not in _ROUTINE_RPCS or entry.faults or entry.notes or entry.warnings:
+            return False
+        id = getattr(call.request, "volume_id", "")
+        return not (
+            stored.is_outdated_by(("volumes", id), ("steps", id)) or self._retries.has_failures()
+        )
 
     def _start_history(self) -> None:
         self._history = History(self._driver, self._journal, self._origins)
@@ -96,6 +141,11 @@ class RuleChecker:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
         self._driver = self.optional.driver = self._retries.driver = driver
         self._history.capabilities.set_actual(driver.config.capabilities)
+
+    def due_unstages(self) -> list[Violations]:
+        """Return the findings that DELETE_BEFORE_UNSTAGE excuses only once an unstage follows."""
+        with self._lock:
+            return list(filter(self._journal.covers, self._history.due_unstages.values()))
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
@@ -111,9 +161,15 @@ class RuleChecker:
 
     def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
         with self._lock:
+            is_lookup = call.rpc == "ControllerGetNodeInfo"
+            is_first_lookup = is_lookup and call.node_id not in self._history.lookups
             self._record(entry, self._retries.succeed(call, response))
             self.optional.succeed(call, response, data)
             self._history.succeed(call, response, data, has_fault=bool(entry.faults))
+            if self._stored is not None and is_first_lookup:
+                self._stored.skip(("limits", call.node_id), ("node_topologies", call.node_id))
+        if self._stored is not None and not self._is_inferable(entry, call, self._stored):
+            self.store(call)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         """Record the spec violation, if any, for which the driver rejected a request.
@@ -140,6 +196,7 @@ class RuleChecker:
             self._record(entry, self._retries.fail(call, error, code))
             self.optional.fail(call, error, code)
             self._history.fail(call, code)
+        self.store(call)
 
     def _record(self, entry: Entry, findings: Findings) -> None:
         for finding in findings:

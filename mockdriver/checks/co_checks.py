@@ -24,7 +24,7 @@ from mockdriver.runtime import Runtime
 
 @dataclass(slots=True)
 class _Observed:
-    call: Call
+    parsed: Call
     origin: Origin | None = None
 
 
@@ -58,20 +58,26 @@ class CoChecks(CallObserver):
         return _Observed(self.rules.before(entry, request))
 
     def starting(self, call: _Observed, caller: RpcContext) -> None:
-        call.origin = self.origins.track(caller.entry, call.call.request)
+        call.origin = self.origins.track(caller.entry, call.parsed.request)
+        caller.on_block = partial(self._blocking, caller.entry, call)
+        if call.parsed.rpc in CHECKED_RPCS:
+            self.rules.optional.start(call.parsed, caller)
+
+    def _blocking(self, entry: Entry, call: _Observed) -> None:
+        """Store what the next process needs if this one is killed while a call waits."""
+        self._journal.note_eventful(entry.rpc)
+        self.rules.store(call.parsed)
         if call.origin is not None:
-            caller.on_block = partial(self.origins.block, call.origin)
-        if call.call.rpc in CHECKED_RPCS:
-            self.rules.optional.start(call.call, caller)
+            self.origins.block(call.origin)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)
 
     def succeeded(self, entry: Entry, call: _Observed, response: Message, data: bytes) -> None:
-        self.rules.succeeded(entry, call.call, response, data)
+        self.rules.succeeded(entry, call.parsed, response, data)
         self.origins.acknowledge(call.origin)
 
     def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:
         if call is not None:
             self.origins.fail(call.origin)
-        self.rules.failed(entry, None if call is None else call.call, error, code)
+        self.rules.failed(entry, None if call is None else call.parsed, error, code)

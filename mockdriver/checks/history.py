@@ -12,18 +12,23 @@ from mockdriver.checks.steps import (
     MAX_RECORDS,
     SETUP,
     STEP_RPCS,
-    BoundedDict,
     Call,
     Step,
     Steps,
     step_of,
 )
+from mockdriver.checks.tables import BoundedDict, Tables
 from mockdriver.checks.told_capabilities import SERVICES, ToldCapabilities
 from mockdriver.driver.access import is_out_of_band
-from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES, NODE_EXPAND_VOLUME
+from mockdriver.driver.capabilities import (
+    LIST_VOLUMES_PUBLISHED_NODES,
+    NODE_EXPAND_VOLUME,
+    STAGE_UNSTAGE_VOLUME,
+)
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal import Journal
+from mockdriver.journal.violations import Violations
 
 MAX_NODES = 50_000
 MAX_NODE_IDS = MAX_NODE_TOPOLOGIES = 8
@@ -89,7 +94,7 @@ class History:
         """The node IDs that a fault has put into a response of ListVolumes or GetVolume."""
         self._other_ids = BoundedDict[str, tuple[str, ...]](MAX_NODES)
         """The IDs that a fault made each node report instead of its own."""
-        self._lookups = BoundedDict[str, bytes](MAX_NODES)
+        self.lookups = BoundedDict[str, bytes](MAX_NODES)
         """Each node's latest ControllerGetNodeInfo response, serialized."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
         """The topologies reported for each node. Older ones are kept, as a CO may still use them.
@@ -97,6 +102,29 @@ class History:
         self.told_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
         """The topologies that a fault may have changed in a listing of each volume."""
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
+        self.due_unstages = BoundedDict[str, Violations](MAX_RECORDS)
+        """The finding for each deleted volume that may be staged, until the CO unstages it."""
+        self.tables: Tables = {
+            **self.steps.tables,
+            **{name: item for name, item in vars(self).items() if isinstance(item, BoundedDict)},
+            "capabilities": self.capabilities.misreported,
+        }
+
+    def resume(self, after: int) -> None:
+        """Continue with the `tables` of earlier processes, which cover the calls since `after`.
+
+        A volume that they lack had only routine calls, whose responses follow from its resources.
+        """
+        self.capabilities.set_actual(self.capabilities.actual)
+        self.steps.resume()
+        for item in [item for item in self._origins.leaks(after) if item.id not in self.volumes]:
+            if item.rpc == "CreateVolume" and item.acknowledged:
+                self.volumes[item.id] = VolumeHistory({}, capacity_bytes=self._actual_size(item.id))
+            elif item.rpc in SETUP:
+                self.steps.adopt(item.id, Step(SETUP[item.rpc], item.node_id, item.path))
+                volume = self._volume(item.id)
+                if item.kind == "attachment":
+                    volume.publish_contexts[item.node_id] = {}
 
     def size_of(self, volume_id: str) -> int:
         """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
@@ -109,7 +137,7 @@ class History:
 
     def listed_on(self, node_id: str) -> set[str]:
         """Return the volumes that a node's latest lookup listed."""
-        data = self._lookups.get(node_id, b"")
+        data = self.lookups.get(node_id, b"")
         response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
         return {item.volume_id for item in response.published_volumes}
 
@@ -179,6 +207,9 @@ class History:
                 volume.unexpanded = None
         elif call.rpc in STEP_RPCS or call.rpc == "DeleteVolume":
             volume_id = call.request.volume_id
+            # The attempt counts, because the unstage of a deleted volume can fail.
+            if volume_id in self.due_unstages and call.rpc == self._last_teardown():
+                del self.due_unstages[volume_id]
             volume = self.volumes.get(volume_id)
             if (
                 volume is not None
@@ -189,19 +220,23 @@ class History:
             ):
                 del self.volumes[volume_id]
 
+    def _last_teardown(self) -> str:
+        stages = STAGE_UNSTAGE_VOLUME in self.capabilities.on
+        return "NodeUnstageVolume" if stages else "NodeUnpublishVolume"
+
     def _node_info(self, call: Call, response: Any) -> None:
         self.node_ids[response.node_id] = None
         if response.node_id not in (ids := self.ids_of(call.node_id)):
             self._other_ids[call.node_id] = (*ids[1:], response.node_id)[-MAX_NODE_IDS:]
         # With controller_get_node_info, the CO must ignore this response's topology.
         if not call.request.controller_get_node_info:
-            self._add_node_topology(response.node_id, response)
+            self.add_node_topology(response.node_id, response)
 
     def _looked_up(self, call: Call, response: Any, data: bytes) -> None:
         node_id = call.node_id
-        if data != self._lookups.get(node_id):  # Periodic lookups rarely show a change.
-            self._lookups[node_id] = data
-            self._add_node_topology(node_id, response)
+        if data != self.lookups.get(node_id):  # Periodic lookups rarely show a change.
+            self.lookups[node_id] = data
+            self.add_node_topology(node_id, response)
         if volumes := self.steps.volumes_on(node_id):
             listed = {item.volume_id for item in response.published_volumes}
             for volume_id in list(volumes):
@@ -235,20 +270,23 @@ class History:
     def _capabilities_misreported(self, call: Call, response: Any) -> None:
         self.capabilities.tell(call.rpc, response)
 
-    def _add_node_topology(self, node_id: str, response: Any) -> None:
+    def add_node_topology(self, node_id: str, response: Any) -> None:
         [segments] = segments_of([response.accessible_topology])
         known = self.node_topologies.get(node_id, [])
         if segments not in known:
             # Always keep the first topology, because the node registered with it.
             recent = known[1:][2 - MAX_NODE_TOPOLOGIES :]
             self.node_topologies[node_id] = [*known[:1], *recent, segments]
-            self.topology_keys.update(dict.fromkeys(segments))
+            self.topology_keys.update(
+                {key: None for key in segments if key not in self.topology_keys}
+            )
 
     def _created(self, call: Call, response: Any) -> None:
         volume = self._volume(response.volume.volume_id)
-        volume.volume_context = dict(response.volume.volume_context)
+        volume.volume_context = _copy(response.volume.volume_context)
         volume.capacity_bytes = response.volume.capacity_bytes
         volume.topologies = segments_of(response.volume.accessible_topology)
+        self.volumes.touch(response.volume.volume_id)
 
     def _deleted(self, call: Call, response: Any) -> None:
         if volume := self.volumes.get(call.request.volume_id):
@@ -266,7 +304,7 @@ class History:
 
     def _attached(self, call: Call, response: Any) -> None:
         contexts = self._volume(call.request.volume_id).publish_contexts
-        contexts[call.node_id] = dict(response.publish_context)
+        contexts[call.node_id] = _copy(response.publish_context)
 
     def _detached(self, call: Call, response: Any) -> None:
         if volume := self.volumes.get(call.request.volume_id):
@@ -295,9 +333,10 @@ class History:
     def _snapshot_deleted(self, call: Call, response: Any) -> None:
         request = call.request
         for id in [request.snapshot_id] if call.rpc == "DeleteSnapshot" else request.snapshot_ids:
-            self.snapshots.pop(id, None)
-            if not self.snapshot_groups.get(id):
-                self.snapshot_groups.pop(id, None)
+            if id in self.snapshots:
+                del self.snapshots[id]
+            if self.snapshot_groups.get(id) == "":
+                del self.snapshot_groups[id]
 
     def _volume(self, volume_id: str) -> VolumeHistory:
         volume = self.volumes.get(volume_id)
@@ -306,8 +345,13 @@ class History:
         return volume
 
     def _actual_size(self, volume_id: str) -> int:
-        disk = self._cloud.inspect(lambda store: store.disks.get(volume_id))
+        with self._cloud.core as store:
+            disk = store.disks.get(volume_id)
         return 0 if disk is None else disk.size_bytes
+
+
+def _copy(entries: Mapping[str, str]) -> dict[str, str]:
+    return {key: entries[key] for key in entries}  # dict() is slow for a protobuf map.
 
 
 def _volume_entries(call: Call, response: Any) -> Iterable[Any]:

@@ -39,23 +39,23 @@ def unpublished_node(call: Call, history: History, driver: DriverContext) -> Fin
 
 
 def _is_invented(node_id: str, history: History, driver: DriverContext) -> bool:
-    """Return whether no node has had this ID or can get it, and no response has contained it."""
+    """Return whether no node has had this ID, and no response has contained it."""
     return not (
         node_id in history.node_ids
         or driver.cloud.inspect(
             lambda store: node_id in store.instances or node_id in store.tombstones
         )
         or node_id in history.listed_node_ids
-        or driver.joining.may_join(node_id)
     )
 
 
 def volume_context(call: Call, history: History, _: DriverContext) -> Findings:
     volume = history.volumes.get(call.request.volume_id)
     if volume is not None and (returned := volume.volume_context) is not None:
+        context = call.request.volume_context
         sent = {
-            key: value
-            for key, value in call.request.volume_context.items()
+            key: context[key]
+            for key in context
             if key in returned or not key.startswith(_ADDED_BY_KUBERNETES)
         }
         if sent != returned:
@@ -132,7 +132,7 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
     if not snapshot_id or (snapshot := _snapshot(snapshot_id, history, driver)) is None:
         return
     unit, limits = driver.config.size_unit_bytes, request.capacity_range
-    size = -(-limits.required_bytes // unit) * unit or limits.limit_bytes
+    size = _round_up(limits.required_bytes, unit) or limits.limit_bytes
     if 0 < size < snapshot.size_bytes:
         detail = f"capacity_range asks for {size} bytes, but the snapshot has {snapshot.size_bytes}"
         finding = Finding(Rule.FIELD_VALUE, detail)
@@ -146,6 +146,10 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
             key, snapshot_value, requested_value = map(single_quoted, difference)
             detail = f"{key} is {snapshot_value} for the snapshot, but {requested_value}"
             yield Finding(Rule.ACCESSIBILITY, f"{detail} in accessibility_requirements")
+
+
+def _round_up(number: int, unit: int) -> int:
+    return (number + unit - 1) // unit * unit
 
 
 def group_snapshot(call: Call, history: History, driver: DriverContext) -> Findings:

@@ -12,7 +12,15 @@ from mockdriver.control.journal_service import Mark
 from mockdriver.control.messages import message
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
-from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
+from mockdriver.journal.violations import (
+    PRESETS,
+    Deviation,
+    Hazard,
+    OptionalCheck,
+    Rule,
+    Violations,
+    merge,
+)
 from mockdriver.message_text import plural
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
@@ -37,6 +45,12 @@ class VerdictRpcs:
     ) -> pb.VerifyRulesResponse:
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
+        if Deviation.DELETE_BEFORE_UNSTAGE in _tolerated(request):
+            tallies += self._state.checks.rules.due_unstages()
+        if after := validate(Mark, request.after, "after"):
+            tallies = [item for item in tallies if item.sequence > after]
+            tallies += self._journal.repeated_since(after)
+            calls = min(calls, max(0, self._journal.sequence - after))
         reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
@@ -47,6 +61,7 @@ class VerdictRpcs:
             violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
             warnings=[
                 *map(str, hazards),
+                *filter(None, [self._journal.outside_window(after)]),
                 *([] if self._has_calls() else ["no calls were checked"]),
             ],
             reported_violations=_counts(violations),

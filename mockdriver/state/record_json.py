@@ -13,11 +13,14 @@ _JSON = ConfigDict(
 )
 
 
-def serialize(record: Any) -> str | None:
-    return None if record is None else _adapter(record.__class__).dump_json(record).decode()
+def serialize(record: Any, kind: Any = None) -> str | None:
+    if record is None:
+        return None
+    # The adapter's own dump_json takes longer to pass its defaults than to convert a record.
+    return _adapter(kind or record.__class__).serializer.to_json(record).decode()
 
 
-def deserialize(kind: type, text: str) -> Any:
+def deserialize(kind: Any, text: str) -> Any:
     return _adapter(kind).validate_json(text)
 
 

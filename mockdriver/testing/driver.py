@@ -24,6 +24,7 @@ from mockdriver.client import (
 from mockdriver.client.control_client import Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
+from mockdriver.client.marks import Numbering
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import Connection, open_channel
 from mockdriver.client.warning_reporter import WarningReporter
@@ -91,6 +92,7 @@ class Driver(ServerProcess):
         self._start_timeout_seconds = options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
         self._last_sequence = 0
         """The result of `mark()` when the previous test ended."""
+        self._numbering = Numbering()
         self._control: ControlClient | None = None
         self._csi: CsiStubs | None = None
         self._channels: list[grpc.Channel] = []
@@ -163,6 +165,7 @@ class Driver(ServerProcess):
         """The control API client."""
         if self._control is None:
             self._control = ControlClient(self.control_endpoint, strict=self._strict)
+            self._control._numbering = self._numbering
         return self._control
 
     @property
@@ -250,17 +253,19 @@ class Driver(ServerProcess):
 
     def _unfired_faults(self) -> list[str]:
         """Return the warnings about unfired faults. One that a restart discarded appears once."""
-        warnings = Counter(self._query_unfired() if self.is_running else self._lost_faults)
+        warnings = Counter(self._query_unfired())
         warnings -= self._reported_lost_faults
         self._reported_lost_faults = Counter(self._lost_faults)
         return list(warnings.elements())
 
     def _query_unfired(self, *, added_only: bool = False) -> list[str]:
-        """Return the warnings about unfired faults, or [] if the server is unreachable."""
+        """Return the warnings about unfired faults, even if the server has crashed."""
         # Use a separate connection, because the test may have closed `self.control`.
         connection = Connection(self.control_endpoint, _FLUSH_SECONDS, ControlError)
         with connection.channel, suppress(ControlError):
             return list(Faults(connection).CheckFaults(added_only=added_only).warnings)
+        with suppress(OSError, ValueError):  # See state/evidence.py.
+            return list(json.loads((self._directory / "evidence/faults").read_bytes())["warnings"])
         return []
 
     # ------------------------------------------------------------------------------- between tests
@@ -285,6 +290,7 @@ class Driver(ServerProcess):
         if source != self._starting_source:
             test.scenario.name, test.scenario.yaml = source.name, source.yaml
         self.control.state.Reset.within(self._start_timeout_seconds)(next_test=test)
+        self._numbering.earlier_calls += max(self._last_sequence, 0)
         self._source = self._starting_source = source
         self._log_start = self._log.stat().st_size
         self._restarts = 0
