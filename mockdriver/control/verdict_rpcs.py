@@ -9,8 +9,18 @@ from google.protobuf.message import Message
 from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
+from mockdriver.control.messages import message
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
-from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
+from mockdriver.journal.violations import (
+    PRESETS,
+    Deviation,
+    Hazard,
+    OptionalCheck,
+    Rule,
+    Violations,
+    merge,
+)
 from mockdriver.message_text import plural
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
@@ -33,14 +43,15 @@ class VerdictRpcs:
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
     ) -> pb.VerifyRulesResponse:
-        tolerated = _tolerated(request)
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
-        reported = merge(
-            item
-            for item in tallies
-            if not {item.rule, item.former_rule, item.deviation} & tolerated
-        )
+        if Deviation.DELETE_BEFORE_UNSTAGE in _tolerated(request):
+            tallies += self._state.checks.rules.due_unstages()
+        if after := validate(Mark, request.after, "after"):
+            tallies = [item for item in tallies if item.sequence > after]
+            tallies += self._journal.repeated_since(after)
+            calls = min(calls, max(0, self._journal.sequence - after))
+        reported = merge(reported_findings(request, tallies))
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -50,10 +61,12 @@ class VerdictRpcs:
             violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
             warnings=[
                 *map(str, hazards),
+                *filter(None, [self._journal.outside_window(after)]),
                 *([] if self._has_calls() else ["no calls were checked"]),
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
+            occurrences=self._occurrences(request, tallies),
         )
 
     def ExpectNoLeaks(
@@ -90,6 +103,21 @@ class VerdictRpcs:
     def _has_calls(self) -> bool:
         """Return whether this process or an earlier one served a call since the last clearing."""
         return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
+
+    def _occurrences(
+        self, request: pb.VerifyRulesRequest, tallies: list[Violations]
+    ) -> list[pb.Occurrence]:
+        if not (after := validate(Mark, request.list_after, "list_after")):
+            return []
+        # Only `tallies` has the findings that later calls can still withdraw.
+        findings = reported_findings(request, [*self._journal.latest_findings.copy(), *tallies])
+        unique = {(item.sequence, item.rule): item for item in findings}
+        occurrences = (
+            message(pb.Occurrence, item, name=rule)
+            for (sequence, rule), item in sorted(unique.items())
+            if sequence > after
+        )
+        return while_fitting(occurrences, MAX_RESPONSE_BYTES)
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:
@@ -135,6 +163,16 @@ class VerdictRpcs:
         if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
             return ""
         return self._journal.outside_window(after)
+
+
+def reported_findings(
+    request: pb.VerifyRulesRequest, tallies: Iterable[Violations]
+) -> list[Violations]:
+    """Return the findings that a request checks for and does not tolerate."""
+    excluded = _tolerated(request) | ({*OptionalCheck} - _enabled(request))
+    return [
+        item for item in tallies if not {item.rule, item.former_rule, item.deviation} & excluded
+    ]
 
 
 def _enabled(request: pb.VerifyRulesRequest) -> set[str]:

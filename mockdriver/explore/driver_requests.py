@@ -1,5 +1,7 @@
 """Receives the requests with which the pytest and Go fixtures get their drivers.
 
+`explore` starts those drivers, so that it can check their journals after the test process exits.
+
 A fixture that finds MOCKDRIVER_RUN_SOCKET in its environment connects to that socket, sends a
 `Request` as one line of JSON, and reads one of these responses:
 
@@ -24,6 +26,11 @@ from mockdriver.endpoint import socket_temp_root
 from mockdriver.explore.leftovers import owned_directory
 from mockdriver.testing.explored import SOCKET_VARIABLE
 from mockdriver.testing.options import START_TIMEOUT_SECONDS
+
+_SECOND_DRIVER = (
+    "it starts more than one driver; if the suite runs in several processes, as with "
+    "`ginkgo --procs`, run it serially and pass --jobs to explore instead"
+)
 
 _MAX_TEMP_ROOT_BYTES = 50
 """Leaves room for the sockets that a fixture asks for, which are two directories further down."""
@@ -105,7 +112,7 @@ class DriverRequests(ExitStack):
         elif request.repeated and request.test:
             respond(connection, skip="mockdriver explore runs each test once")
         else:
-            self.refusal = self.refusal or request.refusal or "it starts more than one driver"
+            self.refusal = self.refusal or request.refusal or _SECOND_DRIVER
             respond(connection, error=f"cannot explore this test: {self.refusal}")
 
 

@@ -19,7 +19,7 @@ from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
-from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner
+from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner, SharedRunner
 from mockdriver.message_text import printable
 from mockdriver.runtime import Event
 from mockdriver.testing import StartFailed
@@ -44,6 +44,8 @@ class Explorations:
         """Whether a Go test's command is not replaced. It may already be a test binary."""
         self.reports: list[Report] = []
         """The results so far, which remain available if an exploration is interrupted."""
+        self.tests = [""]
+        """The names of the command's tests, or only "" if it uses no fixture."""
 
     def explore(self, connect: Connect, driver_flags: Sequence[str]) -> None:
         """Explore the command with the driver that `connect` provides, or else its tests.
@@ -54,10 +56,8 @@ class Explorations:
 
         @contextmanager
         def open_runner(stop: Event) -> Iterator[Runner]:
-            with (
-                connect() as driver,
-                closing(CommandRunner(driver, self._settings, stop)) as runner,
-            ):
+            create = SharedRunner if self._settings.is_shared else CommandRunner
+            with connect() as driver, closing(create(driver, self._settings, stop)) as runner:
                 yield runner
 
         explorer = Explorer(self._plan, self._show_progress)
@@ -76,6 +76,7 @@ class Explorations:
             raise ExploreError(
                 f"{driver_flags[0]} does not apply, because the command starts its own drivers"
             )
+        self.tests = list(discovery.tests)
         with self._go_binaries:
             self._explore_tests(dict(sorted(discovery.tests.items())))
 

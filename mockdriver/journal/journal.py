@@ -11,7 +11,7 @@ from google.protobuf.message import Message
 from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
 from mockdriver.journal.older_calls import OlderCalls, Relevance
-from mockdriver.journal.polling import POLLING_RPCS
+from mockdriver.journal.polling import POLLING_RPCS, is_uneventful
 from mockdriver.journal.summary import Summary, SummaryRecord
 from mockdriver.journal.violations import Finding, OptionalCheck, Rule, Violations
 from mockdriver.message_text import plural
@@ -91,6 +91,8 @@ class Journal:
 
         Each value is the sequence number of the newest call at that time.
         """
+        self.latest_findings = deque[Violations](maxlen=DEFAULT_CAPACITY)
+        """What `count` has received, before it is added up. Read a copy."""
         self._in_flight = 0
         # Copy-on-write, so that subscribers can be woken outside the lock without a copy.
         self._subscribers: tuple[CallContext, ...] = ()
@@ -166,6 +168,8 @@ class Journal:
         with self._lock:
             entry.code = code
             self._in_flight -= 1
+            if not is_uneventful(entry):
+                self._summary.add_eventful(entry.rpc)
             # Comparing sequence numbers shows whether the entry is still in the ring, because only
             # the oldest entries leave it and clear() keeps calls in flight.
             if self._ring and entry.sequence >= self._ring[0].sequence:
@@ -196,6 +200,7 @@ class Journal:
         """Add findings to the totals, without showing them on a call."""
         with self._lock:
             self._summary.add_finding(tally)
+            self.latest_findings.append(tally)
 
     def set_provisional(self, findings: Iterable[Violations]) -> None:
         """Name the findings that can still be withdrawn, so that a restart does not lose them."""
@@ -205,6 +210,11 @@ class Journal:
     def covers(self, tally: Violations) -> bool:
         """Return whether a finding is about a call that `clear` has not removed."""
         return tally.sequence > self.cleared_through or tally.sequence in self.carried_over
+
+    def note_eventful(self, rpc: str) -> None:
+        """Record that a call is about to wait, so that a crash can make it fail."""
+        with self._lock:
+            self._summary.add_eventful(rpc)
 
     def note_unread(self, rpc: str) -> None:
         """Record that a call timed out before the server read its request."""
@@ -220,6 +230,14 @@ class Journal:
             calls = len(self._ring) + len(self._older) + self._older.dropped
             tallies = list(self._summary.tallies.values())
         return [item for item in tallies if not isinstance(item.rule, OptionalCheck)], calls
+
+    def repeated_since(self, after: int) -> list[Violations]:
+        """Return the newest finding of each kind that occurred both before and after a mark."""
+        with self._lock:
+            first, newest = self._summary.tallies, self._summary.newest
+            return [
+                item for key, item in newest.items() if first[key].sequence <= after < item.sequence
+            ]
 
     def optional_findings(self) -> list[Violations]:
         """Return the counts of the optional checks' findings since `clear`."""
@@ -290,6 +308,7 @@ class Journal:
             self._older.clear()
             self._summary.clear(entry.rpc for entry in entries if not entry.ended)
             self.unread = {}
+            self.latest_findings.clear()
             return len(entries) - len(carried_over)
 
     def start_over(self, newest: int) -> bool:

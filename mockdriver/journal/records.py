@@ -6,6 +6,7 @@ import json
 import re
 from typing import Any
 
+from mockdriver.faults.fault_model import ActionKind, FaultModel
 from mockdriver.journal.deadline import NO_DEADLINE_SECONDS
 from mockdriver.journal.entry import Entry
 from mockdriver.runtime.utc import timestamp
@@ -51,6 +52,18 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "deadline_seconds": round(timeout_seconds, 3)
         if timeout_seconds < NO_DEADLINE_SECONDS
         else 0,
+        "applied_faults": list(map(_applied, call.applied_faults)) if call.faults else [],
+    }
+
+
+def _applied(fault: FaultModel) -> dict[str, Any]:
+    return {
+        "name": fault.name,
+        "actions": [key for kind in ActionKind for key in fault.actions(kind)],
+        "after": fault.acts_after,
+        "in_cloud": fault.cloud_api is not None,
+        "by_position": fault.calls is not None or fault.probability is not None,
+        "delay_seconds": fault.delay_seconds,
     }
 
 
@@ -60,7 +73,10 @@ def json_line(value: Any, unsafe: re.Pattern[str] | None = None) -> str:
     Characters that match `unsafe` are also escaped. By default, these are line breaks and terminal
     controls.
     """
-    text = _encode(value)
+    return escaped(_encode(value), unsafe)
+
+
+def escaped(text: str, unsafe: re.Pattern[str] | None = None) -> str:
     if unsafe is None and text.isascii() and "\x7f" not in text:
         return text
     return (unsafe or _UNSAFE).sub(lambda match: f"\\u{ord(match[0]):04x}", text)
