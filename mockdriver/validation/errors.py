@@ -50,7 +50,7 @@ class UnknownName:
         suggestion = synonym if synonym in self.known else nearest(self.name, self.known)
         if suggestion is not None:
             return f"{self.text}, did you mean {quoted(suggestion)}?"
-        shown = ", ".join(map(printable, self.known))
+        shown = ", ".join(map(printable, self.known[:_MAX_LIST_CHARACTERS]))
         if len(shown) > _MAX_LIST_CHARACTERS and len(self.known) > SHOWN_NAMES:
             shown = ", ".join(map(printable, self.known[:SHOWN_NAMES])) + " …"
         choices = f"expected one of: {shown}" if shown else ""
