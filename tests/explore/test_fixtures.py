@@ -99,11 +99,12 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
         mockdriver.expect_no_leaks()
         assert "DeleteVolume" in mockdriver.log
     """
-    check = f"'{sys.executable}' -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
+    python = shlex.quote(sys.executable)
+    check = f"{python} -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
 
     only = "--only CreateVolume:2:lost --only CreateVolume:2:outage --ignore unreturned-id"
 
-    result = explore(f"{only} --check '{check}' --", tests)
+    result = explore(f"{only} --check {shlex.quote(check)} --", tests)
 
     assert (result.returncode, result.stdout) == (0, "3 runs: 2 passed, 1 failed-cleanly\n"), (
         result.stderr
