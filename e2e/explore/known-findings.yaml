@@ -119,9 +119,13 @@
   reason: docs/upstream-bugs.md#a-short-lived-snapshot-leaves-its-finalizer-on-the-claim
 
 - workload: modify
-  faults:
-    - csi-resizer/watch/persistentvolumes:1:delayed-watch
-    - csi-resizer/watch/volumeattributesclasses:1:delayed-watch
+  faults: [csi-resizer/watch/volumeattributesclasses:1:delayed-watch]
+  problems: [reported stalled/PersistentVolumeClaim-is-modified]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-change-to-a-volumeattributesclass-that-is-created-later-stays-pending
+
+- workload: modify
+  faults: [csi-resizer/watch/persistentvolumes:1:delayed-watch]
   problems: [reported stalled/PersistentVolumeClaim-is-modified]
   intermittent: true
   reason: docs/upstream-bugs.md#csi-resizer-drops-a-change-of-volumeattributesclass
