@@ -11,7 +11,8 @@ from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
 from mockdriver.scenario.cloud_model import InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
-from mockdriver.scenario.provider_model import FILES, provider
+from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.providers import FILES
 from mockdriver.validation.errors import UnknownName, unknown_name_error
 
 

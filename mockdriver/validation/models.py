@@ -9,7 +9,18 @@ from enum import StrEnum
 from functools import cache
 from itertools import islice, takewhile
 from types import UnionType
-from typing import Any, Literal, NamedTuple, TypeVar, Union, cast, get_args, get_origin, overload
+from typing import (
+    Any,
+    Literal,
+    NamedTuple,
+    TypeGuard,
+    TypeVar,
+    Union,
+    cast,
+    get_args,
+    get_origin,
+    overload,
+)
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -133,7 +144,7 @@ def _nesting_hint(model: type[Model], key: str) -> str:
     return ""
 
 
-def _is_model(type_: object) -> bool:
+def _is_model(type_: object) -> TypeGuard[type[Model]]:
     return isinstance(type_, type) and issubclass(type_, Model)
 
 
