@@ -9,18 +9,7 @@ from enum import StrEnum
 from functools import cache
 from itertools import islice, takewhile
 from types import UnionType
-from typing import (
-    Any,
-    Literal,
-    NamedTuple,
-    TypeGuard,
-    TypeVar,
-    Union,
-    cast,
-    get_args,
-    get_origin,
-    overload,
-)
+from typing import Any, Literal, NamedTuple, TypeVar, Union, cast, get_args, get_origin, overload
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -139,12 +128,13 @@ class Model(BaseModel):
 def _nesting_hint(model: type[Model], key: str) -> str:
     """Say where a key belongs, if it was written one level too high."""
     for name, field in model.model_fields.items():
-        if _is_model(field.annotation) and fold(key) in _key_table(field.annotation).spellings:
+        nested: Any = field.annotation
+        if _is_model(nested) and fold(key) in _key_table(nested).spellings:
             return f"{quoted(key)} belongs under {quoted(name)}"
     return ""
 
 
-def _is_model(type_: object) -> TypeGuard[type[Model]]:
+def _is_model(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Model)
 
 
