@@ -48,7 +48,7 @@ class StorySession:
         self.names = Names(self.control)
         self.faults = StoryFaults(self.control, self.names)
         self.reported_nodes: set[str] = set()
-        """The unknown nodes that the file's own warnings already name."""
+        """The unknown nodes that the file's own warnings name, or that a step will make join."""
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
         """Maps a step's name to the journal's latest sequence number at the end of that step."""
