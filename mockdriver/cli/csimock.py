@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from mockdriver.cli.options import verbosity_option
+from mockdriver.cli.options import option, verbosity_option
 from mockdriver.endpoint import TcpAddress, parse_address, parse_endpoint
 
 # The tests deploy no sidecar that calls ControllerGetNodeInfo. They check fsGroupPolicy, which the
@@ -29,7 +29,7 @@ _BOOLEAN = {"type": bool, "is_flag": False, "flag_value": True}
 
 def _flag(name: str, *names: str, **settings: Any) -> Callable[[Any], Any]:
     """Declare an option that takes one or two dashes, as in Go."""
-    return click.option(f"--{name}", f"-{name}", *names, **settings)
+    return option(f"--{name}", f"-{name}", *names, prefix="MOCKDRIVER_CSIMOCK_", **settings)
 
 
 @click.command()
