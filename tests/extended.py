@@ -16,8 +16,21 @@ from tests.seeds import ExtendedSeed
 NONE = ()
 
 KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
-    "agent/test_recovery.py": {"test_agent_detects_an_unresponsive": NONE},
+    "agent/test_ownership.py": {
+        "test_mounted_data_survives_a_reboot": 2,
+        "test_shared_image_is_freed": 2,
+        "test_deleted_disk_blocks_a_reset": NONE,
+    },
+    "agent/test_recovery.py": {
+        "test_one_node_cannot_occupy": NONE,
+        "test_agent_detects_an_unresponsive": NONE,
+    },
+    "checks/test_co_rule_properties.py": {"test_deliberate_co_rule": 6},
     "cloud/test_planted_bugs.py": {"test_state_machine_detects": 4},
+    "co/test_kep_workloads.py": {
+        "test_explore_finds_the_planted": 8,
+        "test_correct_co_passes_all": NONE,
+    },
     "compat/test_volume_directories.py": {
         "test_volume_of_an_earlier_release": ("-server", "cef37169-agent", "6f0ac37b-agent"),
     },
@@ -27,12 +40,17 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_conformance_deletes_its_volumes_after_one_fault": 10,
     },
     "conformance/test_checks.py": {"test_hanging_call_times_out": ("ControllerGetNodeInfo",)},
-    "conformance/test_driver_variants.py": {"test_driver_may_throttle_any_one_call": 10},
+    "conformance/test_driver_variants.py": {
+        "test_list_that_lags": 4,
+        "test_unknown_node_is_checked": 4,
+        "test_driver_may_throttle_any_one_call": 10,
+    },
     "control/test_cloud_features.py": {"test_provider_and_cloud_settings_survive": 2},
     "control/test_hostile_requests.py": {"test_hostile_field_values": 4},
     "control/test_large_scenarios.py": {"test_an_export_larger": NONE},
     "control/test_limits.py": {"test_every_response_fits": 4},
     "control/test_name_warnings.py": {"test_maximum_call_count_assertion_fails_with_a_seq": 2},
+    "control/test_new_field.py": {"test_new_resource_field": NONE},
     "control/test_persistence.py": {"test_damaged_state_file_yields": NONE},
     "dashboard/test_browser.py": {
         "test_attach_error_is_shown": NONE,
@@ -56,8 +74,12 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "driver/test_planted_bugs.py": {
         "test_state_machine_detects": ("limit of zero", "never released", "report its group"),
     },
-    "explore/test_conformance_cleanup.py": {"test_conformance_check_leaks_nothing": NONE},
+    "explore/test_conformance_cleanup.py": {
+        "test_conformance_check_prints": NONE,
+        "test_conformance_check_leaks_nothing": NONE,
+    },
     "explore/test_fixtures.py": {
+        "test_command_that_calls_csi_endpoint": NONE,
         "test_each_of_several_tests": NONE,
         "test_each_selected_rpc": NONE,
         "test_error_says_why": ("kills",),
@@ -65,7 +87,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_test_that_cannot_be_explored": NONE,
     },
     "explore/test_explore.py": {
-        "test_exploration_that_cannot_start": 3,
+        "test_exploration_that_cannot_start": 9,
         "test_explore_reports_no_findings": NONE,
         "test_interrupting_explore": 2,
         "test_junit_report_shows_a_hang": NONE,
@@ -73,7 +95,13 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_orchestrator_that_retries_through_an_outage": NONE,
         "test_planted_bug_is_found": ("new-name-on-retry",),
     },
+    "explore/test_thorough.py": {
+        "test_correct_orchestrator_has_no_finding": NONE,
+        "test_planted_bug_is_found": 4,
+    },
     "go/test_banner.py": {"test_csi_sanity_commands_pass": 2},
+    "go/test_cache.py": {"test_cached_result_is_discarded": NONE},
+    "go/test_control_api.py": {"test_every_service_is_described": 3},
     "go/test_csi_sanity.py": {
         "test_csi_sanity_passes_repeatedly": NONE,
         "test_csi_sanity_passes_when_capabilities": ("VOLUME_ACCESSIBILITY_CONSTRAINTS",),
@@ -83,12 +111,14 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_explore_handles_several": NONE,
         "test_explored_tests_pass_staticcheck": NONE,
     },
+    "go/test_fixture_behavior.py": {"test_fixture_behaves_as": NONE},
     "go/test_module.py": {
         "test_killed_test_binary": NONE,
         "test_module_passes_staticcheck": NONE,
         "test_module_works_with_its_lowest": NONE,
     },
     "go/test_module_install.py": {"test_new_module_pins_a_commit": NONE},
+    "mounts/test_hostile_paths.py": {"test_node_rpcs_other_than_publish": NONE},
     "mounts/test_restarts.py": {"test_driver_recovers_from_a_kill_at_any_step": NONE},
     "packaging/test_distributions.py": {"test_pip_builds_the_same_wheel": NONE},
     # These tests download packages into new environments.
@@ -105,6 +135,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "packaging/test_pinning.py": {"test_": NONE},
     "packaging/test_pytest_plugin.py": {"test_fixtures_work_in_a_user_project": NONE},
     "play/test_clock.py": {"test_more_concurrent_calls": NONE},
+    "play/test_planted_bugs.py": {"test_stories_detect": 5},
     "play/test_remote.py": {"test_built_in_story_passes": ("kep-6011-example", "race-attach")},
     "scenario/test_build.py": {"test_cloud_at_the_resource_limit": NONE},
     "scenario/test_cloud_data.py": {"test_similar_instances_are_merged": NONE},
@@ -120,6 +151,8 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "server/test_state.py": {"test_acknowledged_changes_survive_20_kills": NONE},
     "sidecar/test_proxy.py": {"test_burst_of_requests": NONE},
     "soak/test_soak.py": {"test_responses_match_server_state": NONE},
+    "testing/test_csi_collision.py": {"test_users_own_csi_stubs": 4},
+    "testing/test_process.py": {"test_scenario_can_be_a_name": 3},
 }
 """The cases that stay in `make test`, by file and by the start of the test's name.
 

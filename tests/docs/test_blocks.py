@@ -14,6 +14,7 @@ from mockdriver.story.load import load, loads
 from mockdriver.validation.errors import ScenarioErrors
 from tests.docs.blocks import (
     ROOT,
+    RULE_EXAMPLES,
     Block,
     UnclosedFence,
     all_blocks,
@@ -131,7 +132,13 @@ def test_quoted_block_is_an_excerpt_of_its_file(block: Block) -> None:
     assert block.text in (ROOT / block.attributes["from"]).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("document", SESSIONS)
+@pytest.mark.parametrize(
+    "document",
+    [
+        pytest.param(name, marks=pytest.mark.extended) if name == RULE_EXAMPLES else name
+        for name in SESSIONS
+    ],
+)
 def test_commands_print_the_documented_output(document: str) -> None:
     failures = mismatches(session_of(document))
 
@@ -177,6 +184,8 @@ def test_console_examples_have_no_test_scaffolding():
 
     # A reader also edits another project's manifest before applying it.
     commands = [command for command in COMMANDS if "| kubectl apply" not in command.text]
+    # An action of `explore` may kill the orchestrator.
+    commands = [command for command in commands if "--while-held" not in command.text]
 
     assert [command for command in commands if scaffolding.search(command.text)] == []
 
