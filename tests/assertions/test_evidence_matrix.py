@@ -173,7 +173,7 @@ def test_call_assertions_fail_or_warn_when_the_journal_cannot_prove_them(driver,
         (empty, "warns", "warns"),
         (overflow, "passes", "passes"),
         (reset, "warns", "fails"),
-        (restart, "warns", "fails"),
+        (restart, "passes", "fails"),  # The calls before the restart broke no rule.
     ],
 )
 def test_spec_and_leak_checks_pass_after_a_journal_overflow_but_warn_or_fail_without_calls(

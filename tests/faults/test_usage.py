@@ -58,6 +58,7 @@ def test_restarts_keep_the_verdict_until_a_new_period_starts():
 def test_only_the_first_firing_is_persisted():
     records = []
     engine = start(records)
+    records.clear()  # The start persists the warnings about both faults.
 
     assert all(fires(engine, "fired") for _ in range(3))
     assert len(records) == 1
