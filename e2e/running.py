@@ -22,6 +22,7 @@ from e2e.cluster.programs import PROGRAMS_VARIABLE
 from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bootstrap import CACHE, ROOT
 from tools.kubernetes_programs import BINARIES
+from tools.real_node import unavailable_reason
 
 ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hollownode"
 """Program names, in the order in which a run starts them."""
@@ -31,7 +32,8 @@ CONTAINERD = "containerd"
 
 TESTS = (sys.executable, "-m", "pytest", "-x", "e2e/test_attaching.py")
 
-needs_containers = pytest.mark.usefixtures("containers")
+_missing = unavailable_reason()
+needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real node: {_missing}")
 
 
 def cluster_command(*arguments: str) -> tuple[str, ...]:
