@@ -1,9 +1,11 @@
 """A real node changes no setting of its host, and looks for no server outside the cluster."""
 
+import tempfile
 from pathlib import Path
 
 import psutil
 
+from e2e.cluster import real_nodes
 from e2e.cluster.machine import KUBELET_SYSCTLS
 from e2e.cluster.waiting import wait_until
 from e2e.objects.pods import pod
@@ -45,3 +47,21 @@ def test_image_pull_fails_without_leaving_the_node(containers, environment, name
         "the pull has failed",
     )
     assert "dial tcp 127.0.0.1:1: connect: connection refused" in failure
+
+
+def test_images_on_another_file_system_are_linked_and_their_database_is_copied(
+    tmp_path, monkeypatch
+):
+    layer, database = "overlayfs/snapshots/1/fs", "bolt/meta.db"
+    for name in (f"{layer}/program", database):
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).write_text("original")
+    monkeypatch.setattr(real_nodes, "UNPACKED", tmp_path)
+
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as other:
+        root = Path(other, "containerd")
+        real_nodes._copy_images(root)
+
+        assert (root / layer / "program").samefile(tmp_path / layer / "program")
+        assert (root / database).read_text() == "original"
+        assert not (root / database).samefile(tmp_path / database)

@@ -6,6 +6,7 @@ Each node runs containerd and a kubelet in its own Linux namespaces, which machi
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -238,12 +239,21 @@ def _copy_images(root: Path) -> None:
     """
     if root.exists():
         return
-    copy = ["cp", "--archive", "--no-target-directory", str(UNPACKED), str(root)]
-    if subprocess.run([*copy, "--link"], capture_output=True, check=False).returncode != 0:  # noqa: S603
-        subprocess.run(copy, check=True)  # noqa: S603  (hard links cannot cross file systems)
+    link = ["cp", "--archive", "--link", str(UNPACKED), str(root)]
+    same_device = UNPACKED.stat().st_dev == root.parent.stat().st_dev
+    if not same_device or subprocess.run(link, capture_output=True, check=False).returncode:  # noqa: S603
+        shutil.rmtree(root, ignore_errors=True)
+        _symlink_images(root)
     for database in root.glob("*/*.db"):
         private_copy = shutil.copy(database, database.with_suffix(".own"))
         Path(private_copy).replace(database)
+
+
+def _symlink_images(root: Path) -> None:
+    """Link each file and layer from another file system. Copies could fill a /tmp in memory."""
+    shutil.copytree(UNPACKED, root, copy_function=os.symlink, ignore=shutil.ignore_patterns("fs"))
+    for layer in UNPACKED.glob("*/snapshots/*/fs"):
+        (root / layer.relative_to(UNPACKED)).symlink_to(layer)
 
 
 def _pod_network(address: str) -> Json:
