@@ -1,6 +1,6 @@
 # Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
-.PHONY: help serve clients check test test-setup test-root test-extended soak e2e e2e-cgroup-v2 explore attacher-suite csimock storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
+.PHONY: help serve clients check test test-setup test-root test-extended soak e2e e2e-cgroup-v2 explore attacher-suite csimock storage-suite cluster kubernetes lock format clean real-node environment-run environment-dev lint go-programs chromium eslint
 
 # The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
@@ -81,7 +81,7 @@ soak: environment-dev
 e2e: environment-dev
 	@exec $(programs) $(venv)/pytest -p e2e.prepare_tests $(if $(KUBERNETES),e2e/released,e2e) $(ARGS)
 
-e2e-cgroup-v2: environment-dev
+e2e-cgroup-v2: real-node environment-dev
 	@exec $(programs) $(venv)/python -m e2e.cgroup_v2 $(ARGS)
 
 # It builds only the programs and images that the selected workloads use. Cached bytecode speeds up
@@ -92,10 +92,10 @@ explore: environment-dev
 attacher-suite: environment-dev
 	@exec env -u PYTHONDONTWRITEBYTECODE $(programs) $(venv)/python -m e2e.kep_6011.attacher $(ARGS)
 
-csimock: environment-dev
+csimock: real-node environment-dev
 	@exec $(programs) $(venv)/python -m e2e.csimock $(ARGS)
 
-storage-suite: environment-dev
+storage-suite: real-node environment-dev
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)
 
 cluster: environment-dev
@@ -126,6 +126,10 @@ lock: environment-dev
 
 clean:
 	rm -rf .venv .cache build dist csi_spec/csi_pb2* kubelet_spec/*_pb2* mockdriver/control/v1/*_pb2* mockdriver/relay/*_pb2* mockdriver/client/*_rpcs.py .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis
+
+# Reports a missing requirement before any download.
+real-node:
+	@$(if $(filter -h --help,$(ARGS)),,python=$$(tools/find-python) && "$$python" -m tools.real_node)
 
 environment-run:
 	@$(environment) run

@@ -51,6 +51,8 @@ def main(level: str) -> None:
         installed = _read_stamp()
         base = {"python": sys.version, "place": str(ROOT)}
         if not _matches(installed, base) or not _matches(installed, _packages(installed["level"])):
+            if (VENV / "bin" / "pytest").exists():  # For example, `uv sync` has created it.
+                level = "dev"
             _make_venv()
             installed = {}
         if LEVELS.index(installed.get("level", level)) < LEVELS.index(level) or not installed:

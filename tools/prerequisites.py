@@ -72,8 +72,8 @@ def main(arguments: list[str]) -> int:
     status = 0
     for marker, item in selected.items():
         if reason := item.unavailable_reason():
-            effect = f"{REQUIRE_ALL} forbids skipping" if all_are_required() else "skipping"
-            print(f"prerequisites: {effect} each {marker} test, which {reason}", file=sys.stderr)
+            effect = "cannot run any" if all_are_required() else "skipping each"
+            print(f"prerequisites: {effect} {marker} test, which {reason}", file=sys.stderr)
             status = int(all_are_required())
     return status
 
