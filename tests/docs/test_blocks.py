@@ -60,10 +60,15 @@ COMMANDS = [
     if block.language == "console"
     for command in commands_of(block)
 ]
+
+
+def _session_marks(name):
+    marks = [pytest.mark.go] if programs_needed(session_of(name)) else []
+    return [*marks, pytest.mark.extended] if name == RULE_EXAMPLES else marks
+
+
 SESSIONS = [
-    pytest.param(name, marks=[pytest.mark.go] if programs_needed(session_of(name)) else [])
-    for name in documents()
-    if session_of(name)
+    pytest.param(name, marks=_session_marks(name)) for name in documents() if session_of(name)
 ]
 
 
@@ -132,13 +137,7 @@ def test_quoted_block_is_an_excerpt_of_its_file(block: Block) -> None:
     assert block.text in (ROOT / block.attributes["from"]).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize(
-    "document",
-    [
-        pytest.param(name, marks=pytest.mark.extended) if name == RULE_EXAMPLES else name
-        for name in SESSIONS
-    ],
-)
+@pytest.mark.parametrize("document", SESSIONS)
 def test_commands_print_the_documented_output(document: str) -> None:
     failures = mismatches(session_of(document))
 
