@@ -1,4 +1,4 @@
-# Run `make help` for the targets. They are implemented in tools/ and e2e/.
+# Run `make help` for the targets. They are implemented in tools/, cluster/ and e2e/.
 .DEFAULT_GOAL := help
 .PHONY: help serve clients check test test-setup test-root test-extended soak e2e e2e-cgroup-v2 explore attacher-suite csimock storage-suite cluster kubernetes lock format clean real-node environment-run environment-dev lint go-programs chromium eslint
 
@@ -99,10 +99,10 @@ storage-suite: real-node environment-dev
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)
 
 cluster: environment-dev
-	@exec $(programs) $(venv)/python -m e2e.local_cluster --build $(cluster_options) $(if $(SCENARIO),'$(SCENARIO)')
+	@exec $(programs) $(venv)/python -m cluster.local_cluster --build $(cluster_options) $(if $(SCENARIO),'$(SCENARIO)')
 
 kubernetes: environment-dev
-	@exec $(programs) $(venv)/python -m e2e.prepare $(cluster_options)
+	@exec $(programs) $(venv)/python -m cluster.prepare $(cluster_options)
 
 clients: environment-run
 	@$(venv)/python -m tools.go_programs grpcurl csi-sanity

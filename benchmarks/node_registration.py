@@ -14,14 +14,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from benchmarks.processes import peak_mib
-from e2e.cluster.cluster import Cluster, running_cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.namespace import ENVIRONMENT_LABEL
-from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_directory
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CSI_NODE, NODE, POD, Json
-from e2e.objects.volumes import csi_driver
+from cluster.cluster import Cluster, running_cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.namespace import ENVIRONMENT_LABEL
+from cluster.objects.kinds import CSI_NODE, NODE, POD, Json
+from cluster.objects.volumes import csi_driver
+from cluster.programs import Programs
+from cluster.run_directory import run_directory
+from cluster.waiting import wait_until
 
 _SLOTS = 8
 _PODS = 6

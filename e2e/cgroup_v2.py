@@ -15,12 +15,13 @@ import sys
 import tempfile
 from pathlib import Path
 
-from e2e.cluster.programs import GATE_VARIABLE, Programs
-from e2e.prepare import Parts, prepare
-from tools import apt, node_images, real_node
+from cluster.builds import node_images, real_node
+from cluster.builds.kubernetes_programs import BINARIES
+from cluster.builds.kubernetes_release import COMPONENTS
+from cluster.prepare import Parts, prepare
+from cluster.programs import GATE_VARIABLE, Programs
+from tools import apt
 from tools.bootstrap import CACHE, ROOT
-from tools.kubernetes_programs import BINARIES
-from tools.kubernetes_release import COMPONENTS
 
 _QEMU = "qemu-system-x86_64"
 _SYSTEM = CACHE / "kubernetes" / "guest"
@@ -31,7 +32,7 @@ _PACKAGES = (
     *("containernetworking-plugins", "kmod", "linux-image-cloud-amd64", "python3"),
 )
 _SOURCES = (
-    *("csi_spec", "deploy", "e2e", "kubelet_spec", "mockdriver"),
+    *("cluster", "csi_spec", "deploy", "e2e", "kubelet_spec", "mockdriver"),
     *("pyproject.toml", "scenarios", "tools"),
 )
 _DEFAULT_TESTS = ["e2e/test_real_pods.py::test_pods_on_one_node_share_files_that_outlive_them"]

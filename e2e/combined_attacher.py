@@ -11,9 +11,9 @@ import os
 import sys
 from pathlib import Path
 
-from e2e.cluster.processes import exiting_with_parent
-from e2e.cluster.programs import GATE
-from tools.kubernetes_programs import BINARIES
+from cluster.builds.kubernetes_programs import BINARIES
+from cluster.processes import exiting_with_parent
+from cluster.programs import GATE
 
 _SHARED_FLAGS = ("kubeconfig", "timeout", "retry-interval-start", "retry-interval-max")
 

@@ -8,8 +8,8 @@ import signal
 
 import pytest
 
-from e2e.cluster.programs import KUBERNETES_VARIABLE
-from e2e.cluster.signals import handle_termination_signals
+from cluster.programs import KUBERNETES_VARIABLE
+from cluster.signals import handle_termination_signals
 from e2e.fixtures import (
     attacher,
     cluster,

@@ -29,16 +29,16 @@ from typing import Protocol
 
 import pytest
 
-from e2e.cluster.cluster import Cluster, running_cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.node import Node
-from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import RunDirectory, run_directory
-from e2e.cluster.sidecars import Sidecar
+from cluster.builds.real_node import unavailable_reason
+from cluster.cluster import Cluster, running_cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.node import Node
+from cluster.programs import Programs
+from cluster.run_directory import RunDirectory, run_directory
+from cluster.sidecars import Sidecar
 from e2e.reporting import LOGS, RUN
-from tools.real_node import unavailable_reason
 
 
 class StartNode(Protocol):

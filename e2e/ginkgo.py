@@ -14,12 +14,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e.cluster.cluster import Cluster, running_cluster
-from e2e.cluster.processes import UnexpectedExit, without_cluster_variables
-from e2e.cluster.programs import ProgramNotFound, Programs
-from e2e.cluster.run_directory import run_directory
-from e2e.cluster.signals import handle_termination_signals
-from e2e.cluster.waiting import WaitTimeout
+from cluster.cluster import Cluster, running_cluster
+from cluster.processes import UnexpectedExit, without_cluster_variables
+from cluster.programs import ProgramNotFound, Programs
+from cluster.run_directory import run_directory
+from cluster.signals import handle_termination_signals
+from cluster.waiting import WaitTimeout
 
 
 @dataclass(frozen=True)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from e2e.cluster.programs import Programs
-from e2e.cluster.signals import handle_termination_signals
-from e2e.prepare import Parts, cluster_parts, prepare
+from cluster.prepare import Parts, cluster_parts, prepare
+from cluster.programs import Programs
+from cluster.signals import handle_termination_signals
 
 _BY_FIXTURE = {
     "run": Parts.HOLLOW_NODES,

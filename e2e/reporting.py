@@ -11,16 +11,16 @@ from typing import Final
 import httpx
 import pytest
 
-from e2e.cluster.api import ApiError
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.processes import Process
-from e2e.cluster.run_directory import RunDirectory
-from e2e.cluster.users import NODE_INFO_SIDECAR
-from e2e.objects.events import event_lines
-from e2e.objects.kinds import CSI_NODE
+from cluster.api import ApiError
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.events import event_lines
+from cluster.objects.kinds import CSI_NODE
+from cluster.processes import Process
+from cluster.run_directory import RunDirectory
+from cluster.users import NODE_INFO_SIDECAR
 from mockdriver.client import ControlError
 
 RUN = pytest.StashKey[RunDirectory]()

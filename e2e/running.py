@@ -16,13 +16,13 @@ from typing import Protocol
 import psutil
 import pytest
 
-from e2e.cluster.machine import BRIDGE
-from e2e.cluster.processes import command_lines
-from e2e.cluster.programs import PROGRAMS_VARIABLE
-from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
+from cluster.builds.kubernetes_programs import BINARIES
+from cluster.builds.real_node import unavailable_reason
+from cluster.machine import BRIDGE
+from cluster.processes import command_lines
+from cluster.programs import PROGRAMS_VARIABLE
+from cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bootstrap import CACHE, ROOT
-from tools.kubernetes_programs import BINARIES
-from tools.real_node import unavailable_reason
 
 ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hollownode"
 """Program names, in the order in which a run starts them."""
@@ -38,7 +38,7 @@ needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real nod
 
 def cluster_command(*arguments: str) -> tuple[str, ...]:
     """Return the command that `make cluster` runs."""
-    return (sys.executable, "-m", "e2e.local_cluster", *arguments)
+    return (sys.executable, "-m", "cluster.local_cluster", *arguments)
 
 
 class Run:

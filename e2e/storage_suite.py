@@ -10,11 +10,11 @@ import argparse
 import sys
 from pathlib import Path
 
+from cluster.cluster import Cluster
+from cluster.installation import DRIVER_NAME, Installation
+from cluster.prepare import Parts, prepare
+from cluster.programs import Programs
 from e2e import ginkgo
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.installation import DRIVER_NAME, Installation
-from e2e.cluster.programs import Programs
-from e2e.prepare import Parts, prepare
 
 TEST_DRIVER = Path(__file__).with_name("testdriver.yaml")
 COMPONENTS = ("kep-6011", "snapshots", "shared-data", "volume-attributes")

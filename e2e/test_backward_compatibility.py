@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import pytest
 
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.node import Node
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.waiting import wait_until
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.node import Node
+from cluster.objects.kinds import CLAIM, POD, VOLUME
+from cluster.objects.volumes import claim_of_class, storage_class
+from cluster.sidecars import Sidecar
+from cluster.waiting import wait_until
 from e2e.fixtures import StartNode
-from e2e.objects.kinds import CLAIM, POD, VOLUME
-from e2e.objects.volumes import claim_of_class, storage_class
 
 SCENARIO = """
 scenario: one-node

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.waiting import wait_until
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.kinds import POD, Json
+from cluster.objects.volumes import csi_driver
+from cluster.waiting import wait_until
 from e2e.fixtures import StartNodes
-from e2e.objects.kinds import POD, Json
-from e2e.objects.volumes import csi_driver
 
 THREE_NODES = """
 scenario: three-machines

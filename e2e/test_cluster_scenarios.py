@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from e2e.local_cluster import FIRST_POD, node_names
+from cluster.local_cluster import FIRST_POD, node_names
 from e2e.running import cluster_command
 
 COUNTS = "kubectl get csinode -o jsonpath='{.items[*].spec.drivers[0].allocatable.count}'"

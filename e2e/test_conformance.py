@@ -4,8 +4,8 @@ import json
 import subprocess
 import sys
 
-from e2e.cluster.programs import Programs
-from e2e.cluster.waiting import wait_until
+from cluster.programs import Programs
+from cluster.waiting import wait_until
 
 
 def test_the_mock_driver_from_kubernetes_passes_every_check(run):

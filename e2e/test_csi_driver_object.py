@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.sidecars import Sidecar
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.kinds import POD
+from cluster.objects.volumes import csi_driver
+from cluster.sidecars import Sidecar
 from e2e.fixtures import StartNode
-from e2e.objects.kinds import POD
-from e2e.objects.volumes import csi_driver
 
 SCENARIO = """
 scenario: one-node

@@ -7,11 +7,11 @@ sending the request that such a kubelet would send.
 
 import pytest
 
-from e2e.cluster.namespace import ENVIRONMENT_LABEL
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CAPACITY, CSI_DRIVER, POD
-from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
+from cluster.namespace import ENVIRONMENT_LABEL
+from cluster.objects.kinds import CAPACITY, CSI_DRIVER, POD
+from cluster.objects.pods import pod
+from cluster.objects.volumes import claim_of_class, csi_driver, storage_class
+from cluster.waiting import wait_until
 
 SCENARIO = """
 scenario: full-zone

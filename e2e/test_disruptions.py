@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.waiting import wait_until
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.kinds import NODE, POD
+from cluster.sidecars import Sidecar
+from cluster.waiting import wait_until
 from e2e.fixtures import StartNode
-from e2e.objects.kinds import NODE, POD
 
 SCENARIO = """
 scenario: one-node

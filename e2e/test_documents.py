@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.local_cluster import FIRST_POD
+from cluster.local_cluster import FIRST_POD
 from e2e.running import Starter, cluster_command, needs_containers
 from tests.docs.blocks import all_blocks
 from tests.docs.transcripts import commands_of, mismatches

@@ -14,9 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.exits import Exit, exits_in
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.exits import Exit, exits_in
+from cluster.objects.kinds import CLAIM, Json
+from cluster.objects.volumes import claim_of_class
 from e2e.explore.explorations import Faults
 from e2e.explore.explore_command import explore_command
 from e2e.explore.kubernetes_session import supervise
@@ -24,8 +26,6 @@ from e2e.explore.kubernetes_setup import prepare
 from e2e.explore.patience import PATIENCE_VARIABLE
 from e2e.explore.reproduction import reproduce_option
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
-from e2e.objects.kinds import CLAIM, Json
-from e2e.objects.volumes import claim_of_class
 from tools.bootstrap import ROOT
 
 FAULTS = ("CreateVolume:1:lost", "CreateVolume:1:timeout", "DeleteVolume:1:twice")

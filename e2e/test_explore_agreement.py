@@ -6,8 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.objects.volumes import (
+    claim_of_class,
+    node_affinity,
+    persistent_volume,
+    volume_attachment,
+)
 from e2e.explore import agreement, other_driver
-from e2e.objects.volumes import claim_of_class, node_affinity, persistent_volume, volume_attachment
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.driver.new_volumes import mutable_tags
 

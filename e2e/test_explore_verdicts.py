@@ -11,9 +11,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from e2e.cluster.exits import Exit
-from e2e.cluster.processes import Processes
-from e2e.cluster.waiting import WaitTimeout, wait_until
+from cluster.builds import node_images
+from cluster.exits import Exit
+from cluster.processes import Processes
+from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import components, patience, workload_objects
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
 from e2e.explore.actions import ACTIONS
@@ -24,7 +25,6 @@ from e2e.explore.kubernetes_workloads import WORKLOADS
 from e2e.explore.patience import Patience
 from e2e.explore.run_record import RunRecord
 from mockdriver.explore import known_file
-from tools import node_images
 from tools.bootstrap import ROOT
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from e2e.cluster.namespace import ENVIRONMENT_LABEL
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CSI_NODE, NODE
-from e2e.objects.volumes import claim_of_class, storage_class
+from cluster.namespace import ENVIRONMENT_LABEL
+from cluster.objects.kinds import CSI_NODE, NODE
+from cluster.objects.volumes import claim_of_class, storage_class
+from cluster.waiting import wait_until
 
 SCENARIO = """
 scenario: fake-nodes

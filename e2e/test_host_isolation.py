@@ -5,10 +5,10 @@ from pathlib import Path
 
 import psutil
 
-from e2e.cluster import real_nodes
-from e2e.cluster.machine import KUBELET_SYSCTLS
-from e2e.cluster.waiting import wait_until
-from e2e.objects.pods import pod
+from cluster import real_nodes
+from cluster.machine import KUBELET_SYSCTLS
+from cluster.objects.pods import pod
+from cluster.waiting import wait_until
 
 
 def host_settings():

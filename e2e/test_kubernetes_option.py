@@ -2,9 +2,11 @@
 
 import pytest
 
-from e2e import local_cluster, prepare, storage_suite
-from e2e.cluster import programs
-from e2e.cluster.programs import (
+from cluster import local_cluster, prepare, programs
+from cluster.builds import kubernetes_release, node_images, real_node
+from cluster.builds.kubernetes_programs import SIDECARS, sidecar_names
+from cluster.builds.kubernetes_release import COMPONENTS, Release
+from cluster.programs import (
     ATTACHER_VARIABLE,
     GATE_VARIABLE,
     KUBERNETES_VARIABLE,
@@ -12,9 +14,7 @@ from e2e.cluster.programs import (
     ProgramNotFound,
     Programs,
 )
-from tools import kubernetes_release, node_images, real_node
-from tools.kubernetes_programs import SIDECARS, sidecar_names
-from tools.kubernetes_release import COMPONENTS, Release
+from e2e import storage_suite
 
 
 def write_programs(directory, *names, script="echo Kubernetes v1.34.3"):

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.processes import Processes
-from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
-from e2e.local_cluster import FIRST_POD
+from cluster.local_cluster import FIRST_POD
+from cluster.processes import Processes
+from cluster.waiting import TIMEOUT_SECONDS, wait_until
 from e2e.running import (
     API_SERVER,
     CONTAINERD,

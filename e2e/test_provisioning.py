@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.waiting import wait_until
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.kinds import CLAIM, POD, VOLUME, Json
+from cluster.objects.volumes import claim_of_class, storage_class
+from cluster.sidecars import Sidecar
+from cluster.waiting import wait_until
 from e2e.fixtures import StartNodes
-from e2e.objects.kinds import CLAIM, POD, VOLUME, Json
-from e2e.objects.volumes import claim_of_class, storage_class
 
 SCENARIO = """
 scenario: two-zones

@@ -8,16 +8,16 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.linux import network_of
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import POD, REPLICA_SET, Json
-from e2e.objects.pods import pod
-from e2e.objects.volumes import csi_driver
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.linux import network_of
+from cluster.mock_driver import MockDriver
+from cluster.namespace import ENVIRONMENT_LABEL, Namespace
+from cluster.objects.kinds import POD, REPLICA_SET, Json
+from cluster.objects.pods import pod
+from cluster.objects.volumes import csi_driver
+from cluster.sidecars import Sidecar
+from cluster.waiting import wait_until
 
 SCENARIO = """
 scenario: two-machines

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from e2e.cluster.api import ApiError
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.waiting import wait_until
+from cluster.api import ApiError
+from cluster.mock_driver import MockDriver
+from cluster.namespace import Namespace
+from cluster.objects.volumes import csi_driver
+from cluster.waiting import wait_until
 from e2e.fixtures import StartNode, StartNodes
-from e2e.objects.volumes import csi_driver
 
 SCENARIO = """
 scenario: three-machines

@@ -7,12 +7,12 @@ import sys
 
 import pytest
 
-from e2e.cluster.waiting import TIMEOUT_SECONDS
+from cluster.waiting import TIMEOUT_SECONDS
 from tools.bootstrap import ROOT
 
 PROGRAM = """
 import signal, time, weakref
-from e2e.cluster.signals import handle_termination_signals
+from cluster.signals import handle_termination_signals
 
 def terminate(*_):
     signal.raise_signal(signal.SIGTERM)

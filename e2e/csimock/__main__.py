@@ -9,12 +9,12 @@ import argparse
 import sys
 from pathlib import Path
 
+from cluster.builds import kubernetes_programs, real_node
+from cluster.builds.kubernetes_release import COMPONENTS
+from cluster.cluster import Cluster
+from cluster.programs import Programs
 from e2e import ginkgo
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.programs import Programs
 from e2e.csimock import images, specs
-from tools import kubernetes_programs, real_node
-from tools.kubernetes_release import COMPONENTS
 
 _NODES = ("node-1", "node-2")
 

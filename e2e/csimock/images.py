@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 import subprocess
 
-from e2e.cluster.programs import Programs
-from tools import kubernetes_programs, node_images
+from cluster.builds import kubernetes_programs, node_images
+from cluster.builds.kubernetes_forks import KUBERNETES
+from cluster.programs import Programs
 from tools.bootstrap import ROOT
-from tools.kubernetes_forks import KUBERNETES
 
 SIDECARS = {
     "csi-attacher": "csi-attacher",

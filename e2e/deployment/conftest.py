@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from e2e.cluster.cluster import running_cluster
-from e2e.cluster.installation import DRIVER_NAME
-from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_directory
+from cluster.cluster import running_cluster
+from cluster.installation import DRIVER_NAME
+from cluster.programs import Programs
+from cluster.run_directory import run_directory
 
 
 @pytest.fixture(scope="module")

@@ -5,8 +5,8 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.installation import CONTROLLER
+from cluster.cluster import Cluster
+from cluster.installation import CONTROLLER
 from mockdriver.endpoint import TcpAddress
 
 

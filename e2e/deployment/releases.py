@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from e2e.objects.kinds import Json
-from tools.node_images import RELEASE_DRIVERS, extract_release
+from cluster.builds.node_images import RELEASE_DRIVERS, extract_release
+from cluster.objects.kinds import Json
 
 
 def release_image(commit: str, checkout: Path) -> Json:

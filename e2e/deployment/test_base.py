@@ -7,12 +7,12 @@ from http.client import HTTPConnection
 import grpc
 import pytest
 
-from e2e.cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
-from e2e.cluster.snapshots import create_snapshot_crds
-from e2e.cluster.waiting import wait_until
+from cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
+from cluster.objects.kinds import CLAIM, POD, VOLUME
+from cluster.snapshots import create_snapshot_crds
+from cluster.waiting import wait_until
 from e2e.deployment.port_forward import port_forward
 from e2e.deployment.workloads import Workloads
-from e2e.objects.kinds import CLAIM, POD, VOLUME
 from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.client import ControlClient
 from mockdriver.relay import relay_pb2

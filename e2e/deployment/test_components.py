@@ -6,18 +6,18 @@ from contextlib import closing
 import grpc
 import pytest
 
-from e2e.cluster.installation import (
+from cluster.installation import (
     AGENT_PORT,
     CONTROLLER,
     DRIVER_NAME,
     MICROK8S_DIRECTORY,
     Installation,
 )
-from e2e.cluster.waiting import wait_until
+from cluster.objects.kinds import POD
+from cluster.objects.volumes import storage_class
+from cluster.waiting import wait_until
 from e2e.deployment.port_forward import port_forward
 from e2e.deployment.workloads import Workloads
-from e2e.objects.kinds import POD
-from e2e.objects.volumes import storage_class
 from tests.agent.certificates import self_signed
 from tools.bootstrap import ROOT
 

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from e2e.cluster.installation import AGENT, CONTROLLER, DRIVER_NAME, Installation
-from e2e.cluster.waiting import wait_until
+from cluster.builds.node_images import RELEASE_DRIVERS
+from cluster.installation import AGENT, CONTROLLER, DRIVER_NAME, Installation
+from cluster.objects.kinds import CLAIM, NODE, POD
+from cluster.waiting import wait_until
 from e2e.deployment.releases import release_image
 from e2e.deployment.workloads import Workloads
-from e2e.objects.kinds import CLAIM, NODE, POD
-from tools.node_images import RELEASE_DRIVERS
 
 MANUAL_AGENT_UPDATES = {
     "target": {"kind": "DaemonSet"},

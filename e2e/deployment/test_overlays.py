@@ -2,14 +2,14 @@
 
 import pytest
 
-from e2e.cluster.installation import CONTROLLER, DRIVER_NAME, MICROK8S_DIRECTORY, Installation
-from e2e.cluster.real_nodes import KUBELET_DIRECTORY
-from e2e.cluster.snapshots import create_snapshot_crds
-from e2e.cluster.waiting import wait_until
+from cluster.installation import CONTROLLER, DRIVER_NAME, MICROK8S_DIRECTORY, Installation
+from cluster.objects.kinds import CLAIM, POD, VOLUME
+from cluster.objects.volumes import storage_class
+from cluster.real_nodes import KUBELET_DIRECTORY
+from cluster.snapshots import create_snapshot_crds
+from cluster.waiting import wait_until
 from e2e.deployment.releases import release_image
 from e2e.deployment.workloads import Workloads
-from e2e.objects.kinds import CLAIM, POD, VOLUME
-from e2e.objects.volumes import storage_class
 from tests.agent.certificates import self_signed
 from tools.bootstrap import ROOT
 

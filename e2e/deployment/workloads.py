@@ -1,11 +1,11 @@
 """Pods that use the installed driver."""
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.namespace import Namespace
-from e2e.cluster.node import Node
-from e2e.objects.kinds import CLAIM, VOLUME
-from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_class
+from cluster.cluster import Cluster
+from cluster.namespace import Namespace
+from cluster.node import Node
+from cluster.objects.kinds import CLAIM, VOLUME
+from cluster.objects.pods import pod
+from cluster.objects.volumes import claim_of_class
 
 
 class Workloads:

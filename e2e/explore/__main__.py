@@ -16,20 +16,21 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from itertools import chain
 from pathlib import Path
 
-from e2e.cluster.cluster import isolate_mounts, running_cluster
-from e2e.cluster.processes import UnexpectedExit
-from e2e.cluster.programs import ProgramNotFound, Programs
-from e2e.cluster.run_directory import run_directory
-from e2e.cluster.signals import handle_termination_signals
-from e2e.cluster.waiting import WaitTimeout
+from cluster.builds import real_node
+from cluster.cluster import isolate_mounts, running_cluster
+from cluster.prepare import prepare_explore
+from cluster.processes import UnexpectedExit
+from cluster.programs import ProgramNotFound, Programs
+from cluster.run_directory import run_directory
+from cluster.signals import handle_termination_signals
+from cluster.waiting import WaitTimeout
 from e2e.explore import nomad
 from e2e.explore.actions import ACTIONS
 from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults, default_names
 from e2e.explore.kubernetes_session import Limits, Session, control_plane_programs
 from e2e.explore.nomad import CANNOT_EXPLORE
 from e2e.explore.reproduction import reproduce_option
-from e2e.prepare import prepare_explore
-from tools import go_programs, real_node
+from tools import go_programs
 from tools.bootstrap import CACHE
 
 NOMAD = "nomad"

@@ -10,15 +10,15 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
-from e2e.cluster.api import Api
-from e2e.cluster.users import KUBELET
-from e2e.cluster.waiting import WaitTimeout, wait_until
+from cluster.api import Api
+from cluster.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
+from cluster.users import KUBELET
+from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import components
 from e2e.explore.current_run import connect, node_names
 from e2e.explore.driver_relay import OUTAGE_SECONDS
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import RunRecord, run_record, sidecar_names
-from e2e.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
 

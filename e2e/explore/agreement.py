@@ -7,11 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from e2e.cluster.waiting import WaitTimeout
-from e2e.explore import evidence
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import report_problem
-from e2e.objects.kinds import (
+from cluster.objects.kinds import (
     ATTACHMENT,
     ATTRIBUTES_CLASS,
     CAPACITY,
@@ -20,6 +16,10 @@ from e2e.objects.kinds import (
     VOLUME,
     Json,
 )
+from cluster.waiting import WaitTimeout
+from e2e.explore import evidence
+from e2e.explore.current_run import CurrentRun
+from e2e.explore.run_record import report_problem
 from mockdriver.client import Call
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.control.v1.journal_pb2 import CallFilter

@@ -13,7 +13,7 @@ from typing import Any
 
 import httpx
 
-from e2e.cluster.waiting import wait_until
+from cluster.waiting import wait_until
 from e2e.explore.run_record import (
     current_fault,
     environment_directory,

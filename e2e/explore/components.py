@@ -11,10 +11,10 @@ from pathlib import Path
 
 import psutil
 
-from e2e.cluster.exits import Exit, exits_in
-from e2e.cluster.processes import command_lines
-from e2e.cluster.users import KUBELET, NODE_INFO_SIDECAR
-from e2e.cluster.waiting import WaitTimeout, wait_until
+from cluster.exits import Exit, exits_in
+from cluster.processes import command_lines
+from cluster.users import KUBELET, NODE_INFO_SIDECAR
+from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import driver_relay
 from e2e.explore.run_record import RunRecord, environment_directory, sidecar_names
 

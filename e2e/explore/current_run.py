@@ -11,11 +11,8 @@ from functools import cached_property
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
-from e2e.cluster.api import Api
-from e2e.explore.explorations import RESIDENT
-from e2e.explore.patience import Patience
-from e2e.explore.run_record import run_record
-from e2e.objects.kinds import (
+from cluster.api import Api
+from cluster.objects.kinds import (
     ATTACHMENT,
     ATTRIBUTES_CLASS,
     CLAIM,
@@ -31,7 +28,10 @@ from e2e.objects.kinds import (
     Json,
     Kind,
 )
-from e2e.objects.volumes import attachment_name
+from cluster.objects.volumes import attachment_name
+from e2e.explore.explorations import RESIDENT
+from e2e.explore.patience import Patience
+from e2e.explore.run_record import run_record
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1.journal_pb2 import CallFilter
 from mockdriver.explore.rpcs import RPCS

@@ -11,7 +11,7 @@ import sys
 import time
 from pathlib import Path
 
-from e2e.cluster.forwarding import forward
+from cluster.forwarding import forward
 
 NAME = "driver-relay"
 SOCKET = "relay.sock"

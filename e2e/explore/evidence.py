@@ -8,10 +8,10 @@ from pathlib import Path
 
 import yaml
 
+from cluster.objects.events import event_lines, event_time
+from cluster.objects.kinds import EVENT, Json
 from e2e.explore.current_run import CurrentRun
 from e2e.explore.run_record import environment_directory, report_directory
-from e2e.objects.events import event_lines, event_time
-from e2e.objects.kinds import EVENT, Json
 
 _OFFSETS = "log-offsets.json"
 """Maps the path of each log to the offset at which the current run's part begins."""

@@ -11,10 +11,10 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from types import ModuleType
 
-from e2e.cluster import snapshots
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.control_plane import CONTROLLER_MANAGER
-from e2e.cluster.driver_environment import DriverEnvironment
+from cluster import snapshots
+from cluster.cluster import Cluster
+from cluster.control_plane import CONTROLLER_MANAGER
+from cluster.driver_environment import DriverEnvironment
 from e2e.explore import (
     actions,
     api_faults,

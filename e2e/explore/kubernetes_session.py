@@ -13,11 +13,11 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.processes import STOP_SECONDS, UnexpectedExit
-from e2e.cluster.programs import Programs
-from e2e.cluster.waiting import WaitTimeout
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.processes import STOP_SECONDS, UnexpectedExit
+from cluster.programs import Programs
+from cluster.waiting import WaitTimeout
 from e2e.explore.explorations import EXPLORATIONS, Faults
 from e2e.explore.explore_command import explore_command
 from e2e.explore.kubernetes_setup import (

@@ -7,12 +7,14 @@ from pathlib import Path
 
 import yaml
 
-from e2e.cluster import snapshots
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.published_volumes import create_published_volumes
-from e2e.cluster.reserved_port import LOOPBACK
-from e2e.cluster.waiting import wait_until
+from cluster import snapshots
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
+from cluster.objects.volumes import csi_driver, storage_class
+from cluster.published_volumes import create_published_volumes
+from cluster.reserved_port import LOOPBACK
+from cluster.waiting import wait_until
 from e2e.explore import (
     actions,
     api_faults,
@@ -23,8 +25,6 @@ from e2e.explore import (
     settling,
 )
 from e2e.explore.explorations import EXPLORATIONS, RESIDENT, SCENARIO, Exploration, Faults
-from e2e.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
-from e2e.objects.volumes import csi_driver, storage_class
 from tools import go_programs
 
 _RETRY_FLAGS = ("--retry-interval-max=2s",)

@@ -12,14 +12,14 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 
-from e2e.cluster.api import ApiError
-from e2e.cluster.waiting import WaitTimeout
+from cluster.api import ApiError
+from cluster.objects.kinds import CLAIM, NODE, POD, SNAPSHOT
+from cluster.waiting import WaitTimeout
 from e2e.explore import agreement, api_faults, other_driver, startup_faults, volume_health
 from e2e.explore.current_run import CurrentRun, current_run
 from e2e.explore.node_workloads import full, refresh, register
 from e2e.explore.run_record import report_problem, run_record
 from e2e.explore.workload_objects import Cancelled, Objects
-from e2e.objects.kinds import CLAIM, NODE, POD, SNAPSHOT
 
 _EXPANDED = {"storage": "2Gi"}
 _MANY_CLAIMS = 12

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from e2e.cluster.users import KUBELET
+from cluster.objects.kinds import CSI_NODE, NODE
+from cluster.users import KUBELET
 from e2e.explore.components import unregister_plugin
 from e2e.explore.current_run import has_registered
 from e2e.explore.run_record import run_record
 from e2e.explore.workload_objects import Objects, fresh_name
-from e2e.objects.kinds import CSI_NODE, NODE
 from mockdriver.explore.cloud_changes import filled_node
 
 

@@ -20,8 +20,8 @@ from pathlib import Path
 
 import httpx
 
-from e2e.cluster import cgroups
-from e2e.cluster.waiting import wait_until
+from cluster import cgroups
+from cluster.waiting import wait_until
 from e2e.explore import nomad_workload
 
 CANNOT_EXPLORE = 2

@@ -7,8 +7,8 @@ from contextlib import ExitStack
 
 import httpx
 
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import Json
+from cluster.objects.kinds import Json
+from cluster.waiting import wait_until
 
 ADDRESS = "http://127.0.0.1:4646"
 PLUGIN = "mock"

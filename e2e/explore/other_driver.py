@@ -5,10 +5,15 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
+from cluster.objects.kinds import ATTRIBUTES_CLASS, KINDS, SNAPSHOT_CONTENT, Json
+from cluster.objects.volumes import (
+    claim_of_class,
+    persistent_volume,
+    storage_class,
+    volume_attachment,
+)
 from e2e.explore.run_record import run_record
 from e2e.explore.workload_objects import Objects, fresh_name
-from e2e.objects.kinds import ATTRIBUTES_CLASS, KINDS, SNAPSHOT_CONTENT, Json
-from e2e.objects.volumes import claim_of_class, persistent_volume, storage_class, volume_attachment
 from mockdriver.client import Call
 
 _DRIVER = "other.example.com"

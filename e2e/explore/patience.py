@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
-from e2e.cluster.waiting import WaitTimeout
+from cluster.waiting import WaitTimeout
 from mockdriver.client import Call
 
 PATIENCE_VARIABLE = "MOCKDRIVER_E2E_PATIENCE_SECONDS"

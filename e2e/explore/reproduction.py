@@ -9,7 +9,7 @@ import os
 import shlex
 from collections.abc import Iterator, Sequence
 
-from e2e.cluster.programs import (
+from cluster.programs import (
     ATTACHER_VARIABLE,
     GATE_VARIABLE,
     KUBERNETES_VARIABLE,

@@ -15,13 +15,13 @@ from contextlib import suppress
 
 import psutil
 
-from e2e.cluster.users import NODE_INFO_SIDECAR
-from e2e.cluster.waiting import WaitTimeout, wait_until
+from cluster.objects.kinds import KINDS, NODE, Json
+from cluster.users import NODE_INFO_SIDECAR
+from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore import agreement, api_faults, components, evidence, other_driver, startup_faults
 from e2e.explore.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.patience import slowdown
 from e2e.explore.run_record import report_problem, run_record
-from e2e.objects.kinds import KINDS, NODE, Json
 
 _RETRY_SECONDS = 3.0
 """How long to wait for the retry of a failed call. The sidecars back off for at most 2 s."""

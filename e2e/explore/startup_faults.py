@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from e2e.cluster.users import KUBELET
+from cluster.users import KUBELET
 from e2e.explore import components
 from e2e.explore.current_run import CurrentRun
 from e2e.explore.run_record import (

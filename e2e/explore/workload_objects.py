@@ -6,11 +6,7 @@ import uuid
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 
-from e2e.cluster.waiting import WaitTimeout
-from e2e.explore import evidence
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import current_fault, current_fault_kind, report_problem, run_record
-from e2e.objects.kinds import (
+from cluster.objects.kinds import (
     ATTRIBUTES_CLASS,
     CLAIM,
     GROUP_SNAPSHOT,
@@ -21,8 +17,12 @@ from e2e.objects.kinds import (
     Json,
     Kind,
 )
-from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_class
+from cluster.objects.pods import pod
+from cluster.objects.volumes import claim_of_class
+from cluster.waiting import WaitTimeout
+from e2e.explore import evidence
+from e2e.explore.current_run import CurrentRun
+from e2e.explore.run_record import current_fault, current_fault_kind, report_problem, run_record
 from mockdriver.explore import kinds as fault_kinds
 
 _HOSTNAME_LABEL = "kubernetes.io/hostname"

@@ -1,8 +1,8 @@
 import pytest
 
-from e2e.cluster.waiting import wait_until
+from cluster.objects.volumes import csi_driver
+from cluster.waiting import wait_until
 from e2e.kep_6011.attacher.harness import SCENARIO
-from e2e.objects.volumes import csi_driver
 
 
 class Setup:

@@ -5,9 +5,9 @@ from dataclasses import replace
 import grpc
 import pytest
 
+from cluster.objects.volumes import csi_driver
+from cluster.waiting import wait_until
 from csi_spec import csi_pb2, csi_pb2_grpc
-from e2e.cluster.waiting import wait_until
-from e2e.objects.volumes import csi_driver
 
 LOOKUP = "ControllerGetNodeInfo"
 

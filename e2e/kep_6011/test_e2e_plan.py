@@ -2,8 +2,8 @@
 
 import pytest
 
-from e2e.objects.kinds import CLAIM, POD
-from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
+from cluster.objects.kinds import CLAIM, POD
+from cluster.objects.volumes import claim_of_class, csi_driver, storage_class
 from e2e.running import needs_containers
 
 TRADITIONAL = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")

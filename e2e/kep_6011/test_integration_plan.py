@@ -2,7 +2,7 @@
 
 import pytest
 
-from e2e.cluster.waiting import wait_until
+from cluster.waiting import wait_until
 
 
 def test_toggling_the_kubelet_gate_keeps_the_csinode_entry_without_a_controller_call(

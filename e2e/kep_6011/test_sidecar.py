@@ -10,10 +10,10 @@ from urllib.request import urlopen
 
 import pytest
 
-from e2e.cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES, without_verbs
-from e2e.cluster.waiting import wait_for_value
-from e2e.objects.kinds import CLUSTER_ROLE, CSI_DRIVER
-from e2e.objects.volumes import csi_driver
+from cluster.objects.kinds import CLUSTER_ROLE, CSI_DRIVER
+from cluster.objects.volumes import csi_driver
+from cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES, without_verbs
+from cluster.waiting import wait_for_value
 from mockdriver.sidecar.informer import Informer
 from mockdriver.sidecar.kubernetes import CSI_DRIVERS, connect
 

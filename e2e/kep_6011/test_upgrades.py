@@ -2,10 +2,10 @@
 
 import pytest
 
-from e2e.cluster.cluster import running_cluster
-from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_directory
-from e2e.cluster.users import NODE_INFO_SIDECAR
+from cluster.cluster import running_cluster
+from cluster.programs import Programs
+from cluster.run_directory import run_directory
+from cluster.users import NODE_INFO_SIDECAR
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from e2e.cluster.programs import Programs
+from cluster.programs import Programs
 from e2e.running import Run, Starter, cluster_command
 
 _START_SECONDS = 300

@@ -6,7 +6,7 @@ import shlex
 import signal
 import subprocess
 
-from e2e.cluster.installation import DRIVER_NAME
+from cluster.installation import DRIVER_NAME
 from e2e.released.clusters import start_cluster
 from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import commands_of, mismatches

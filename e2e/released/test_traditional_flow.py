@@ -2,7 +2,7 @@
 
 import signal
 
-from e2e.local_cluster import FIRST_POD
+from cluster.local_cluster import FIRST_POD
 from e2e.released.clusters import start_cluster
 
 COUNTS = "kubectl get csinode -o jsonpath='{.items[*].spec.drivers[0].allocatable.count}'"

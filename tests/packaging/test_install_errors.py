@@ -5,7 +5,8 @@ import re
 
 import pytest
 
-from tools import chromium, prerequisites, real_mounts, real_node
+from cluster.builds import real_node
+from tools import chromium, prerequisites, real_mounts
 from tools.prerequisites import Prerequisite
 
 

@@ -2,7 +2,7 @@
 
 import yaml
 
-from e2e.cluster.programs import gate_flags
+from cluster.programs import gate_flags
 from tools.bootstrap import ROOT
 
 

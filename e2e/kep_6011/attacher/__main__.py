@@ -6,8 +6,8 @@ import os
 import sys
 from pathlib import Path
 
-from e2e.cluster.programs import Programs
-from tools import kubernetes_programs
+from cluster.builds import kubernetes_programs
+from cluster.programs import Programs
 
 _CLUSTER = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "hollownode")
 _WORKERS = 4

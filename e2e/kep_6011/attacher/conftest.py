@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from e2e.cluster.processes import UnexpectedExit
+from cluster.processes import UnexpectedExit
 from e2e.kep_6011.attacher import results
 from e2e.kep_6011.attacher.harness import Harness
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation

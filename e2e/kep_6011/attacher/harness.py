@@ -8,15 +8,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final, TypeVar
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.users import SIDECAR_RULES, without_verbs
-from e2e.cluster.waiting import WaitTimeout
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.objects.kinds import ATTACHMENT, CLUSTER_ROLE, VOLUME, Json
+from cluster.objects.volumes import csi_driver, persistent_volume, volume_attachment
+from cluster.sidecars import Sidecar
+from cluster.users import SIDECAR_RULES, without_verbs
+from cluster.waiting import WaitTimeout
 from e2e.explore.patience import PATIENCE_VARIABLE, slowdown
 from e2e.kep_6011.attacher.scripted_node import ABSENT, Count, ScriptedNode
-from e2e.objects.kinds import ATTACHMENT, CLUSTER_ROLE, VOLUME, Json
-from e2e.objects.volumes import csi_driver, persistent_volume, volume_attachment
 from mockdriver.client import Call
 from mockdriver.client.faults import Held
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
-from e2e.objects.kinds import CSI_NODE, NODE, Json
+from cluster.namespace import ENVIRONMENT_LABEL, Namespace
+from cluster.objects.kinds import CSI_NODE, NODE, Json
 from mockdriver.sidecar.reconciler import find_entry
 
 ABSENT = "no entry"

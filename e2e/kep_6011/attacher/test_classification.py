@@ -4,10 +4,10 @@ import time
 
 import pytest
 
+from cluster.objects.kinds import VOLUME
+from cluster.objects.volumes import persistent_volume, volume_attachment
 from e2e.kep_6011.attacher.harness import LOOKUP, OTHER_DRIVER, PERIOD
 from e2e.kep_6011.attacher.scripted_node import ABSENT
-from e2e.objects.kinds import VOLUME
-from e2e.objects.volumes import persistent_volume, volume_attachment
 
 
 def first_count(kep, node, **reply):

@@ -1,8 +1,8 @@
 """With a kubelet"""
 
+from cluster.objects.kinds import CSI_DRIVER
+from cluster.objects.volumes import csi_driver
 from e2e.kep_6011.attacher.harness import LOOKUP, PERIOD
-from e2e.objects.kinds import CSI_DRIVER
-from e2e.objects.volumes import csi_driver
 
 
 def wait_for_count(kep, node, count):

@@ -5,9 +5,9 @@ from itertools import pairwise
 
 import pytest
 
+from cluster.objects.kinds import CSI_DRIVER
 from e2e.kep_6011.attacher.harness import LONGEST_INTERVAL, LOOKUP, MAX_QUICK_RETRIES, PERIOD
 from e2e.kep_6011.attacher.scripted_node import ABSENT
-from e2e.objects.kinds import CSI_DRIVER
 
 NODES = 20
 """With this many nodes, random offsets fail a test of their spread in under 1 of 10,000 runs."""

@@ -2,10 +2,10 @@
 
 import pytest
 
-from e2e.cluster.api import revision
+from cluster.api import revision
+from cluster.objects.kinds import CSI_DRIVER
+from cluster.objects.volumes import csi_driver
 from e2e.kep_6011.attacher.harness import LONG_PERIOD, LOOKUP, PERIOD, PUBLISH
-from e2e.objects.kinds import CSI_DRIVER
-from e2e.objects.volumes import csi_driver
 
 RESOURCE_EXHAUSTED = 8
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from e2e.cluster.programs import GATE
+from cluster.programs import GATE
 from e2e.kep_6011.attacher.harness import LONG_PERIOD, LOOKUP, OTHER_DRIVER, PERIOD, PUBLISH
 from e2e.kep_6011.attacher.scripted_node import ABSENT
 

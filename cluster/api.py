@@ -9,7 +9,7 @@ from pathlib import Path
 
 import httpx
 
-from e2e.objects.kinds import KINDS, Json, Kind
+from cluster.objects.kinds import KINDS, Json, Kind
 
 _TIMEOUT_SECONDS = 30
 

@@ -9,15 +9,15 @@ from pathlib import Path
 
 import httpx
 
-from e2e.cluster import users
-from e2e.cluster.api import Api, ApiError
-from e2e.cluster.gateway import Gateway
-from e2e.cluster.machine import API_ADDRESS
-from e2e.cluster.processes import Process, Processes
-from e2e.cluster.programs import Programs, gate_flags
-from e2e.cluster.reserved_port import LOOPBACK, reserved_port
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CLUSTER_ROLE, NAMESPACE
+from cluster import users
+from cluster.api import Api, ApiError
+from cluster.gateway import Gateway
+from cluster.machine import API_ADDRESS
+from cluster.objects.kinds import CLUSTER_ROLE, NAMESPACE
+from cluster.processes import Process, Processes
+from cluster.programs import Programs, gate_flags
+from cluster.reserved_port import LOOPBACK, reserved_port
+from cluster.waiting import wait_until
 
 CONTROLLER_MANAGER = "kube-controller-manager"
 

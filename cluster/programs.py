@@ -13,8 +13,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tools.kubernetes_programs import BINARIES, sidecar_names
-from tools.kubernetes_release import Release
+from cluster.builds.kubernetes_programs import BINARIES, sidecar_names
+from cluster.builds.kubernetes_release import Release
 
 PROGRAMS_VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
 """Lists directories, separated by `:`, that are searched before the pinned binaries."""

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol
 
-from e2e.cluster import users
-from e2e.cluster.api import Api
-from e2e.cluster.processes import Process, Processes
-from e2e.cluster.programs import Programs, gate_flags
-from e2e.cluster.waiting import wait_for_value, wait_until
-from e2e.objects.kinds import CSI_NODE, NODE, Json
+from cluster import users
+from cluster.api import Api
+from cluster.objects.kinds import CSI_NODE, NODE, Json
+from cluster.processes import Process, Processes
+from cluster.programs import Programs, gate_flags
+from cluster.waiting import wait_for_value, wait_until
 
 
 class NodeKind(Protocol):

@@ -13,9 +13,10 @@ import sys
 from collections.abc import Sequence
 from enum import Flag, auto
 
-from e2e.cluster.programs import GATE, ProgramNotFound, Programs
-from tools import go_programs, kubernetes_programs, node_images, real_node
-from tools.kubernetes_release import COMPONENTS, Release
+from cluster.builds import kubernetes_programs, node_images, real_node
+from cluster.builds.kubernetes_release import COMPONENTS, Release
+from cluster.programs import GATE, ProgramNotFound, Programs
+from tools import go_programs
 
 
 class Parts(Flag):

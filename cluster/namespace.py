@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from e2e.cluster.api import Api
-from e2e.cluster.waiting import wait_for_value, wait_until
-from e2e.objects.events import event_lines
-from e2e.objects.kinds import (
+from cluster.api import Api
+from cluster.objects.events import event_lines
+from cluster.objects.kinds import (
     ATTACHMENT,
     CLAIM,
     CSI_DRIVER,
@@ -24,8 +23,9 @@ from e2e.objects.kinds import (
     Json,
     Kind,
 )
-from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_volume, persistent_volume, volume_attachment
+from cluster.objects.pods import pod
+from cluster.objects.volumes import claim_of_volume, persistent_volume, volume_attachment
+from cluster.waiting import wait_for_value, wait_until
 
 ENVIRONMENT_LABEL = "e2e.mockdriver.example.com/environment"
 """The node label whose value is the name of the DriverEnvironment that started the node.

@@ -6,7 +6,7 @@ import subprocess
 from functools import cache
 from pathlib import Path
 
-from e2e.cluster import linux
+from cluster import linux
 
 
 @cache  # a second cluster in this process uses the same namespace

@@ -9,18 +9,18 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from e2e.cluster import snapshots
-from e2e.cluster.control_plane import ControlPlane
-from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
-from e2e.cluster.node import HollowNodes, Node, NodeKind
-from e2e.cluster.processes import Processes
-from e2e.cluster.programs import Programs
-from e2e.cluster.real_nodes import KUBELET_DIRECTORY, RealNodes
-from e2e.cluster.reserved_port import LOOPBACK
-from e2e.cluster.run_directory import RunDirectory
-from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.users import KUBELET, NODE_INFO_SIDECAR
+from cluster import snapshots
+from cluster.control_plane import ControlPlane
+from cluster.mock_driver import MockDriver
+from cluster.namespace import ENVIRONMENT_LABEL, Namespace
+from cluster.node import HollowNodes, Node, NodeKind
+from cluster.processes import Processes
+from cluster.programs import Programs
+from cluster.real_nodes import KUBELET_DIRECTORY, RealNodes
+from cluster.reserved_port import LOOPBACK
+from cluster.run_directory import RunDirectory
+from cluster.sidecars import Sidecar
+from cluster.users import KUBELET, NODE_INFO_SIDECAR
 from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 
 DOMAIN = "csi.example.com"

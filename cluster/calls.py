@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import Json
+from cluster.objects.kinds import Json
+from cluster.waiting import wait_until
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from typing import Any
 
-from e2e.objects.kinds import (
+from cluster.objects.kinds import (
     ATTACHMENT,
     CLAIM,
     CSI_DRIVER,

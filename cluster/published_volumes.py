@@ -6,9 +6,9 @@ import hashlib
 import re
 from collections.abc import Mapping
 
-from e2e.cluster.api import Api
-from e2e.objects.kinds import ATTACHMENT, VOLUME
-from e2e.objects.volumes import persistent_volume, volume_attachment
+from cluster.api import Api
+from cluster.objects.kinds import ATTACHMENT, VOLUME
+from cluster.objects.volumes import persistent_volume, volume_attachment
 from mockdriver.client import ControlClient
 
 

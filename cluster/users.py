@@ -12,7 +12,7 @@ from pathlib import Path
 
 import yaml
 
-from e2e.objects.kinds import CLUSTER_ROLE, CLUSTER_ROLE_BINDING, SERVICE_ACCOUNT, Json
+from cluster.objects.kinds import CLUSTER_ROLE, CLUSTER_ROLE_BINDING, SERVICE_ACCOUNT, Json
 from tools.bootstrap import ROOT
 
 SIDECAR_NAMESPACE = "kube-system"

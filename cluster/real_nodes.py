@@ -19,18 +19,18 @@ from pathlib import Path
 
 import psutil
 
-from e2e.cluster import mounts, users
-from e2e.cluster.control_plane import ControlPlane
-from e2e.cluster.machine import API_ADDRESS, BRIDGE, Machine
-from e2e.cluster.node import Node
-from e2e.cluster.processes import Processes, command_lines
-from e2e.cluster.programs import Programs, gate_flags
-from e2e.cluster.router import Router
-from e2e.cluster.run_directory import RunDirectory
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import Json
-from tools.node_images import DEBIAN, UNPACKED
-from tools.real_node import cni_directory
+from cluster import mounts, users
+from cluster.builds.node_images import DEBIAN, UNPACKED
+from cluster.builds.real_node import cni_directory
+from cluster.control_plane import ControlPlane
+from cluster.machine import API_ADDRESS, BRIDGE, Machine
+from cluster.node import Node
+from cluster.objects.kinds import Json
+from cluster.processes import Processes, command_lines
+from cluster.programs import Programs, gate_flags
+from cluster.router import Router
+from cluster.run_directory import RunDirectory
+from cluster.waiting import wait_until
 
 _SUBNET_BITS = 24
 KUBELET_DIRECTORY = "/var/lib/kubelet"
@@ -216,7 +216,7 @@ class RealNodes:
             },
         )
         _write(directory / "machine.json", asdict(machine))
-        return [sys.executable, "-m", "e2e.cluster.machine", str(directory / "machine.json")]
+        return [sys.executable, "-m", "cluster.machine", str(directory / "machine.json")]
 
     def _machine_directory(self, node: Node) -> Path:
         return self._directory / node.directory.name

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import psutil
 
-from e2e.cluster.exits import Exit
-from e2e.cluster.signals import signals_blocked
-from e2e.cluster.waiting import wait_until
+from cluster.exits import Exit
+from cluster.signals import signals_blocked
+from cluster.waiting import wait_until
 
 STOP_SECONDS = 10.0
 """The grace period between SIGTERM and SIGKILL."""

@@ -16,8 +16,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from e2e.cluster import cgroups, loop_devices
-from e2e.cluster.signals import signals_blocked
+from cluster import cgroups, loop_devices
+from cluster.signals import signals_blocked
 from mockdriver.endpoint import socket_temp_root
 from mockdriver.mounts.private_directory import remove_private_directory
 from tools.bootstrap import CACHE

@@ -13,10 +13,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Self
 
-from e2e.cluster.forwarding import Connect, forward
-from e2e.cluster.linux import has_own_network, network_of
-from e2e.cluster.reserved_port import LOOPBACK
-from e2e.cluster.waiting import wait_until
+from cluster.forwarding import Connect, forward
+from cluster.linux import has_own_network, network_of
+from cluster.reserved_port import LOOPBACK
+from cluster.waiting import wait_until
 
 _API_PORT = 443
 

@@ -16,10 +16,10 @@ from threading import Event, Thread
 
 import httpx
 
-from e2e.cluster.api import Api, ApiError
-from e2e.cluster.linux import network_of
-from e2e.cluster.real_nodes import DNS_ADDRESS, RealNodes
-from e2e.objects.kinds import ENDPOINT_SLICE, SERVICE
+from cluster.api import Api, ApiError
+from cluster.linux import network_of
+from cluster.objects.kinds import ENDPOINT_SLICE, SERVICE
+from cluster.real_nodes import DNS_ADDRESS, RealNodes
 
 _SERVICE_NAME = re.compile(r"([a-z0-9-]+)\.([a-z0-9-]+)\.svc\.cluster\.local")
 _POLL_SECONDS = 0.2

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from e2e.cluster import users
-from e2e.cluster.api import Api
-from e2e.cluster.processes import Process, Processes
-from e2e.objects.kinds import SERVICE_ACCOUNT, Json
+from cluster import users
+from cluster.api import Api
+from cluster.objects.kinds import SERVICE_ACCOUNT, Json
+from cluster.processes import Process, Processes
 
 _TOKEN_SECONDS = 365 * 24 * 3600
 

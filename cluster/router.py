@@ -5,10 +5,10 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from e2e.cluster.linux import has_own_network, network_of
-from e2e.cluster.machine import BRIDGE
-from e2e.cluster.processes import Processes
-from e2e.cluster.waiting import wait_until
+from cluster.linux import has_own_network, network_of
+from cluster.machine import BRIDGE
+from cluster.processes import Processes
+from cluster.waiting import wait_until
 
 _POD_NETWORK = "10.244.0.0/16"
 _SERVICE_NETWORK = "10.0.0.0/24"

@@ -16,26 +16,26 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from e2e.cluster.cluster import Cluster, running_cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.installation import DRIVER_NAME, Installation
-from e2e.cluster.processes import UnexpectedExit
-from e2e.cluster.programs import ProgramNotFound, Programs
-from e2e.cluster.published_volumes import create_published_volumes, is_dns_label
-from e2e.cluster.run_directory import RunDirectory, run_directory
-from e2e.cluster.services import cluster_dns
-from e2e.cluster.signals import handle_termination_signals
-from e2e.cluster.waiting import WaitTimeout, wait_until
-from e2e.objects.volumes import csi_driver, storage_class
-from e2e.prepare import cluster_parts, prepare
+from cluster.builds.node_images import DEBIAN
+from cluster.builds.real_node import unavailable_reason
+from cluster.cluster import Cluster, running_cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.installation import DRIVER_NAME, Installation
+from cluster.objects.volumes import csi_driver, storage_class
+from cluster.prepare import cluster_parts, prepare
+from cluster.processes import UnexpectedExit
+from cluster.programs import ProgramNotFound, Programs
+from cluster.published_volumes import create_published_volumes, is_dns_label
+from cluster.run_directory import RunDirectory, run_directory
+from cluster.services import cluster_dns
+from cluster.signals import handle_termination_signals
+from cluster.waiting import WaitTimeout, wait_until
 from mockdriver import testing
 from mockdriver.scenario import shipped
 from mockdriver.scenario.loader import load
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.validation.errors import ScenarioErrors
 from tools.go_programs import BINARIES
-from tools.node_images import DEBIAN
-from tools.real_node import unavailable_reason
 
 MAX_NODES = 5
 """The maximum number of nodes. Each needs at least 100 MiB."""

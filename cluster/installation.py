@@ -1,6 +1,6 @@
 """Install the shipped manifests on real nodes, overriding only the controller's addresses.
 
-The nodes already have images under the names that the manifests use; see tools/node_images.py.
+The nodes already have images under the names that the manifests use; see builds/node_images.py.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from typing import Any
 
 import yaml
 
-from e2e.cluster.cluster import Cluster
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.node import Node
-from e2e.cluster.services import ready_pod
-from e2e.cluster.users import SIDECAR_RULES
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CLUSTER_ROLE, POD, SERVICE, Json
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.node import Node
+from cluster.objects.kinds import CLUSTER_ROLE, POD, SERVICE, Json
+from cluster.services import ready_pod
+from cluster.users import SIDECAR_RULES
+from cluster.waiting import wait_until
 from tools.bootstrap import ROOT
 
 DRIVER_NAME = "mock.csi.example.com"

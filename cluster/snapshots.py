@@ -6,10 +6,10 @@ from functools import partial
 
 import yaml
 
-from e2e.cluster.api import Api
-from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import CRD, Json
-from tools.kubernetes_programs import SIDECARS
+from cluster.api import Api
+from cluster.builds.kubernetes_programs import SIDECARS
+from cluster.objects.kinds import CRD, Json
+from cluster.waiting import wait_until
 
 CONTROLLER = "snapshot-controller"
 """The cluster-wide controller. Each driver also runs a csi-snapshotter sidecar."""

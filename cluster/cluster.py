@@ -8,17 +8,17 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from e2e.cluster import mounts, snapshots
-from e2e.cluster.api import Api
-from e2e.cluster.control_plane import ControlPlane, control_plane
-from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.processes import Processes
-from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import RunDirectory, parent_directory
-from e2e.cluster.sidecars import create_account
-from e2e.cluster.users import SIDECAR_RULES
-from e2e.objects.kinds import Json
-from tools import real_node
+from cluster import mounts, snapshots
+from cluster.api import Api
+from cluster.builds import real_node
+from cluster.control_plane import ControlPlane, control_plane
+from cluster.driver_environment import DriverEnvironment
+from cluster.objects.kinds import Json
+from cluster.processes import Processes
+from cluster.programs import Programs
+from cluster.run_directory import RunDirectory, parent_directory
+from cluster.sidecars import create_account
+from cluster.users import SIDECAR_RULES
 
 
 class Cluster:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from e2e.objects.kinds import POD, Json
-from tools.node_images import DEBIAN
+from cluster.builds.node_images import DEBIAN
+from cluster.objects.kinds import POD, Json
 
 
 def pod(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from e2e.objects.kinds import Json
+from cluster.objects.kinds import Json
 
 
 def event_time(event: Json) -> str:

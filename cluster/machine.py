@@ -1,4 +1,4 @@
-"""Simulate a real node's machine with Linux namespaces: `python -m e2e.cluster.machine FILE`.
+"""Simulate a real node's machine with Linux namespaces: `python -m cluster.machine FILE`.
 
 The machine has separate PID, mount, network, UTS and IPC namespaces. When its PID 1 exits, the
 kernel removes all of its processes, including containers, and its mounts and addresses. Its root is
@@ -19,8 +19,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e.cluster import cgroups, linux
-from e2e.cluster.exits import Exit
+from cluster import cgroups, linux
+from cluster.exits import Exit
 
 API_ADDRESS = "10.0.0.1"
 """The cluster IP of the `kubernetes` Service.

@@ -6,9 +6,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from e2e.cluster.calls import Calls
-from e2e.cluster.processes import Process, Processes
-from e2e.cluster.waiting import wait_until
+from cluster.calls import Calls
+from cluster.processes import Process, Processes
+from cluster.waiting import wait_until
 from mockdriver.client import ControlClient
 from mockdriver.testing.process import environment_without_settings
 
