@@ -15,11 +15,12 @@ from statistics import median
 import click
 import psutil
 
-from e2e.explore.explorations import DEFAULT_EXPLORATIONS
+from e2e.explore.workloads.definition import DEFAULT_EXPLORATIONS
 from tools.bootstrap import ROOT
 
 _POLL_SECONDS = 0.1
-_WORKLOAD_MODULE = "e2e.explore.kubernetes_workloads"
+_WORKLOAD_MODULES = {"e2e.explore.run_workload", "e2e.explore.kubernetes_workloads"}
+"""The second name is that of a baseline up to 0.4.0."""
 
 
 @click.command(help=__doc__)
@@ -72,8 +73,8 @@ def _running_workloads(make: psutil.Process) -> list[str]:
             command = process.cmdline()
         except psutil.Error:
             continue
-        is_launcher = "--" in command or "e2e.explore.fork_server" in command
-        if command[-3:-2] == [_WORKLOAD_MODULE] and not is_launcher:
+        is_launcher = "--" in command or any(word.endswith(".fork_server") for word in command)
+        if _WORKLOAD_MODULES & set(command[-3:-2]) and not is_launcher:
             names.append(command[-2])
     return names
 

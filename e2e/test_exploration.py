@@ -19,12 +19,12 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.exits import Exit, exits_in
 from cluster.objects.kinds import CLAIM, Json
 from cluster.objects.volumes import claim_of_class
-from e2e.explore.explorations import Faults
-from e2e.explore.explore_command import explore_command
-from e2e.explore.kubernetes_session import supervise
-from e2e.explore.kubernetes_setup import prepare
-from e2e.explore.patience import PATIENCE_VARIABLE
-from e2e.explore.reproduction import reproduce_option
+from e2e.explore.run.patience import PATIENCE_VARIABLE
+from e2e.explore.supervisor.explore_command import explore_command
+from e2e.explore.supervisor.reproduction import reproduce_option
+from e2e.explore.supervisor.session import supervise
+from e2e.explore.supervisor.setup import prepare
+from e2e.explore.workloads.definition import Faults
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from tools.bootstrap import ROOT
 

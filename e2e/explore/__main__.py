@@ -24,12 +24,17 @@ from cluster.programs import ProgramNotFound, Programs
 from cluster.run_directory import run_directory
 from cluster.signals import handle_termination_signals
 from cluster.waiting import WaitTimeout
-from e2e.explore import nomad
-from e2e.explore.actions import ACTIONS
-from e2e.explore.explorations import DEFAULT_EXPLORATIONS, EXPLORATIONS, Faults, default_names
-from e2e.explore.kubernetes_session import Limits, Session, control_plane_programs
-from e2e.explore.nomad import CANNOT_EXPLORE
-from e2e.explore.reproduction import reproduce_option
+from e2e.explore.families.actions import ACTIONS
+from e2e.explore.nomad import launcher as nomad
+from e2e.explore.nomad.launcher import CANNOT_EXPLORE
+from e2e.explore.supervisor.reproduction import reproduce_option
+from e2e.explore.supervisor.session import Limits, Session, control_plane_programs
+from e2e.explore.workloads.definition import (
+    DEFAULT_EXPLORATIONS,
+    EXPLORATIONS,
+    Faults,
+    default_names,
+)
 from tools import go_programs
 from tools.bootstrap import CACHE
 

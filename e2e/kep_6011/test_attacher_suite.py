@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from cluster.programs import ATTACHER_VARIABLE
-from e2e.explore.patience import PATIENCE_VARIABLE
+from e2e.explore.run.patience import PATIENCE_VARIABLE
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from tools.bootstrap import ROOT
 

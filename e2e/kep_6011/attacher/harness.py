@@ -15,7 +15,7 @@ from cluster.objects.volumes import csi_driver, persistent_volume, volume_attach
 from cluster.sidecars import Sidecar
 from cluster.users import SIDECAR_RULES, without_verbs
 from cluster.waiting import WaitTimeout
-from e2e.explore.patience import PATIENCE_VARIABLE, slowdown
+from e2e.explore.run.patience import PATIENCE_VARIABLE, slowdown
 from e2e.kep_6011.attacher.scripted_node import ABSENT, Count, ScriptedNode
 from mockdriver.client import Call
 from mockdriver.client.faults import Held

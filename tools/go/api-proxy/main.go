@@ -5,7 +5,7 @@
 //
 //	POST /run?fault=TARGET:POSITION:KIND
 //
-// That request starts a run, and returns what the previous run observed. e2e/explore/api_faults.py
+// That request starts a run, and returns what the previous run observed. e2e/explore/families/api_faults.py
 // describes the faults.
 package main
 

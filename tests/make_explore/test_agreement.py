@@ -12,7 +12,8 @@ from cluster.objects.volumes import (
     persistent_volume,
     volume_attachment,
 )
-from e2e.explore import agreement, other_driver
+from e2e.explore.verdicts import agreement
+from e2e.explore.workloads import other_driver
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.driver.new_volumes import mutable_tags
 

@@ -15,16 +15,11 @@ from cluster.objects.volumes import csi_driver, storage_class
 from cluster.published_volumes import create_published_volumes
 from cluster.reserved_port import LOOPBACK
 from cluster.waiting import wait_until
-from e2e.explore import (
-    actions,
-    api_faults,
-    driver_relay,
-    evidence,
-    fork_server,
-    kubernetes_workloads,
-    settling,
-)
-from e2e.explore.explorations import EXPLORATIONS, RESIDENT, SCENARIO, Exploration, Faults
+from e2e.explore import run_workload
+from e2e.explore.families import actions, api_faults
+from e2e.explore.run import driver_relay, evidence, fork_server
+from e2e.explore.verdicts import settling
+from e2e.explore.workloads.definition import EXPLORATIONS, RESIDENT, SCENARIO, Exploration, Faults
 from tools import go_programs
 
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
@@ -60,7 +55,7 @@ def prepare(
     A workload with snapshots needs `prepare_snapshots` first.
     """
     exploration = EXPLORATIONS[name]
-    modules = [module.__name__ for module in (kubernetes_workloads, actions, settling)]
+    modules = [module.__name__ for module in (run_workload, actions, settling)]
     server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(environment)), *modules]
     environment.processes.start("fork-server", server)
     _create_classes(environment, exploration)

@@ -9,9 +9,9 @@ from __future__ import annotations
 from contextlib import suppress
 
 from cluster.users import KUBELET
-from e2e.explore import components
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import (
+from e2e.explore.run import components
+from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.run_record import (
     current_fault,
     current_fault_kind,
     faulted_components,

@@ -15,8 +15,8 @@ from cluster.exits import Exit, exits_in
 from cluster.processes import command_lines
 from cluster.users import KUBELET, NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import driver_relay
-from e2e.explore.run_record import RunRecord, environment_directory, sidecar_names
+from e2e.explore.run import driver_relay
+from e2e.explore.run.run_record import RunRecord, environment_directory, sidecar_names
 
 _NODE_MARK = "-on-"
 """Part of every node's name, which is also the name of a hollow node's process."""

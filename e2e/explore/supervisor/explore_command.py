@@ -8,31 +8,24 @@ import shlex
 import sys
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
-from pathlib import Path
 from types import ModuleType
 
 from cluster import snapshots
 from cluster.cluster import Cluster
 from cluster.control_plane import CONTROLLER_MANAGER
 from cluster.driver_environment import DriverEnvironment
-from e2e.explore import (
-    actions,
-    api_faults,
-    components,
-    kubernetes_workloads,
-    settling,
-    startup_faults,
-    volume_health,
-)
-from e2e.explore.current_run import NODES_VARIABLE
-from e2e.explore.explorations import EXPLORATIONS, Exploration, Faults
-from e2e.explore.kubernetes_setup import fork_socket
-from e2e.explore.patience import PATIENCE_VARIABLE
-from e2e.explore.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE, SIDECARS_VARIABLE
+from e2e.explore import run_workload
+from e2e.explore.families import actions, api_faults, startup_faults
+from e2e.explore.run import components, fork_client
+from e2e.explore.run.current_run import NODES_VARIABLE
+from e2e.explore.run.patience import PATIENCE_VARIABLE
+from e2e.explore.run.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE, SIDECARS_VARIABLE
+from e2e.explore.supervisor.setup import fork_socket
+from e2e.explore.verdicts import settling
+from e2e.explore.workloads import volume_health
+from e2e.explore.workloads.definition import EXPLORATIONS, Exploration, Faults
 from mockdriver.explore.kinds import DEFAULT_KINDS
 from mockdriver.explore.rpcs import RPCS
-
-_FORK_CLIENT = str(Path(__file__).with_name("fork_client.py"))
 
 _CUSTOM_KINDS = {
     Faults.API: api_faults.KINDS,
@@ -57,7 +50,7 @@ def explore_command(
     """Return the `mockdriver explore` command. `options` override the defaults."""
 
     def command(module: ModuleType, *arguments: str) -> list[str]:
-        client = [sys.executable, "-I", "-S", _FORK_CLIENT, str(fork_socket(environment))]
+        client = [sys.executable, "-I", "-S", fork_client.__file__, str(fork_socket(environment))]
         return [*client, module.__name__, *arguments, environment.name]
 
     exploration = EXPLORATIONS[name]
@@ -96,7 +89,7 @@ def explore_command(
         *defaults,
         *exploration.options,
         *options,
-        *("--", *command(kubernetes_workloads, name)),
+        *("--", *command(run_workload, name)),
     ]
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
-from e2e.explore.patience import PATIENCE_SECONDS
+from e2e.explore.run.patience import PATIENCE_SECONDS
 
 
 class Faults(StrEnum):

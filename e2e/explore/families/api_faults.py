@@ -14,7 +14,7 @@ from typing import Any
 import httpx
 
 from cluster.waiting import wait_until
-from e2e.explore.run_record import (
+from e2e.explore.run.run_record import (
     current_fault,
     environment_directory,
     faulted_components,

@@ -20,9 +20,9 @@ from cluster.objects.kinds import (
 from cluster.objects.pods import pod
 from cluster.objects.volumes import claim_of_class
 from cluster.waiting import WaitTimeout
-from e2e.explore import evidence
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import current_fault, current_fault_kind, report_problem, run_record
+from e2e.explore.run import evidence
+from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.run_record import current_fault, current_fault_kind, report_problem, run_record
 from mockdriver.explore import kinds as fault_kinds
 
 _HOSTNAME_LABEL = "kubernetes.io/hostname"

@@ -18,14 +18,14 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.processes import STOP_SECONDS, UnexpectedExit
 from cluster.programs import Programs
 from cluster.waiting import WaitTimeout
-from e2e.explore.explorations import EXPLORATIONS, Faults
-from e2e.explore.explore_command import explore_command
-from e2e.explore.kubernetes_setup import (
+from e2e.explore.nomad.launcher import CANNOT_EXPLORE
+from e2e.explore.supervisor.explore_command import explore_command
+from e2e.explore.supervisor.setup import (
     prepare,
     prepare_snapshots,
     restart_components,
 )
-from e2e.explore.nomad import CANNOT_EXPLORE
+from e2e.explore.workloads.definition import EXPLORATIONS, Faults
 
 _POLL_SECONDS = 0.2
 _MAX_WORKLOADS = 10

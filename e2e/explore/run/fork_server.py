@@ -1,4 +1,4 @@
-"""Run modules in forks of one interpreter: `python -m e2e.explore.fork_server SOCKET MODULE...`.
+"""Run modules in forks of one interpreter. The arguments are SOCKET and each MODULE.
 
 Each run of a workload starts up to three commands, and importing their API clients takes more CPU
 time than the cluster needs for the run. fork_client.py takes the place of such a command.

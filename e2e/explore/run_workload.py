@@ -1,4 +1,4 @@
-"""Ordinary Kubernetes workloads: `python -m e2e.explore.kubernetes_workloads NAME NAMESPACE`.
+"""Ordinary Kubernetes workloads: `python -m e2e.explore.run_workload NAME NAMESPACE`.
 
 The workloads are unaware of the injected faults. Each creates objects with unique names, waits
 for each step while it makes progress, and deletes its objects. NAMESPACE is also the name of the
@@ -15,11 +15,13 @@ from collections.abc import Callable, Mapping
 from cluster.api import ApiError
 from cluster.objects.kinds import CLAIM, NODE, POD, SNAPSHOT
 from cluster.waiting import WaitTimeout
-from e2e.explore import agreement, api_faults, other_driver, startup_faults, volume_health
-from e2e.explore.current_run import CurrentRun, current_run
-from e2e.explore.node_workloads import full, refresh, register
-from e2e.explore.run_record import report_problem, run_record
-from e2e.explore.workload_objects import Cancelled, Objects
+from e2e.explore.families import api_faults, startup_faults
+from e2e.explore.run.current_run import CurrentRun, current_run
+from e2e.explore.run.run_record import report_problem, run_record
+from e2e.explore.verdicts import agreement
+from e2e.explore.workloads import other_driver, volume_health
+from e2e.explore.workloads.nodes import full, refresh, register
+from e2e.explore.workloads.objects import Cancelled, Objects
 
 _EXPANDED = {"storage": "2Gi"}
 _MANY_CLAIMS = 12

@@ -17,9 +17,9 @@ from cluster.objects.kinds import (
     Json,
 )
 from cluster.waiting import WaitTimeout
-from e2e.explore import evidence
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import report_problem
+from e2e.explore.run import evidence
+from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.run_record import report_problem
 from mockdriver.client import Call
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.control.v1.journal_pb2 import CallFilter

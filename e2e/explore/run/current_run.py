@@ -29,9 +29,9 @@ from cluster.objects.kinds import (
     Kind,
 )
 from cluster.objects.volumes import attachment_name
-from e2e.explore.explorations import RESIDENT
-from e2e.explore.patience import Patience
-from e2e.explore.run_record import run_record
+from e2e.explore.run.patience import Patience
+from e2e.explore.run.run_record import run_record
+from e2e.explore.workloads.definition import RESIDENT
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1.journal_pb2 import CallFilter
 from mockdriver.explore.rpcs import RPCS

@@ -1,4 +1,4 @@
-"""End a run: `python -m e2e.explore.settling NAMESPACE`.
+"""End a run: `python -m e2e.explore.verdicts.settling NAMESPACE`.
 
 `mockdriver explore` runs this after it has removed the fault. It waits until the cluster is quiet,
 and reports what the driver cannot see: objects that outlive the workload, and components that
@@ -18,10 +18,13 @@ import psutil
 from cluster.objects.kinds import KINDS, NODE, Json
 from cluster.users import NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import agreement, api_faults, components, evidence, other_driver, startup_faults
-from e2e.explore.current_run import CurrentRun, current_run, has_registered
-from e2e.explore.patience import slowdown
-from e2e.explore.run_record import report_problem, run_record
+from e2e.explore.families import api_faults, startup_faults
+from e2e.explore.run import components, evidence
+from e2e.explore.run.current_run import CurrentRun, current_run, has_registered
+from e2e.explore.run.patience import slowdown
+from e2e.explore.run.run_record import report_problem, run_record
+from e2e.explore.verdicts import agreement
+from e2e.explore.workloads import other_driver
 
 _RETRY_SECONDS = 3.0
 """How long to wait for the retry of a failed call. The sidecars back off for at most 2 s."""

@@ -10,8 +10,8 @@ import uuid
 from collections.abc import Mapping, Sequence
 
 from cluster.objects.kinds import CSI_NODE, POD, Json, Kind
-from e2e.explore.run_record import current_fault, offer_faults, report_fault_reached
-from e2e.explore.workload_objects import Objects
+from e2e.explore.run.run_record import current_fault, offer_faults, report_fault_reached
+from e2e.explore.workloads.objects import Objects
 from mockdriver.client.names_of_rpcs import RpcName
 
 KIND = "unusual-response"

@@ -1,4 +1,4 @@
-"""Disturb a workload while a CSI call is held: `python -m e2e.explore.actions NAME NAMESPACE`.
+"""Disturb a workload while a CSI call is held. The arguments are NAME and NAMESPACE.
 
 `mockdriver explore --while-held` runs these actions. They apply to every RPC.
 """
@@ -14,11 +14,11 @@ from cluster.api import Api
 from cluster.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
 from cluster.users import KUBELET
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import components
-from e2e.explore.current_run import connect, node_names
-from e2e.explore.driver_relay import OUTAGE_SECONDS
-from e2e.explore.patience import slowdown
-from e2e.explore.run_record import RunRecord, run_record, sidecar_names
+from e2e.explore.run import components
+from e2e.explore.run.current_run import connect, node_names
+from e2e.explore.run.driver_relay import OUTAGE_SECONDS
+from e2e.explore.run.patience import slowdown
+from e2e.explore.run.run_record import RunRecord, run_record, sidecar_names
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
 

@@ -12,8 +12,8 @@ from cluster.objects.volumes import (
     storage_class,
     volume_attachment,
 )
-from e2e.explore.run_record import run_record
-from e2e.explore.workload_objects import Objects, fresh_name
+from e2e.explore.run.run_record import run_record
+from e2e.explore.workloads.objects import Objects, fresh_name
 from mockdriver.client import Call
 
 _DRIVER = "other.example.com"

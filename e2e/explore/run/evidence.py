@@ -10,8 +10,8 @@ import yaml
 
 from cluster.objects.events import event_lines, event_time
 from cluster.objects.kinds import EVENT, Json
-from e2e.explore.current_run import CurrentRun
-from e2e.explore.run_record import environment_directory, report_directory
+from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.run_record import environment_directory, report_directory
 
 _OFFSETS = "log-offsets.json"
 """Maps the path of each log to the offset at which the current run's part begins."""

@@ -1,4 +1,4 @@
-"""Forward a Unix socket to the driver: `python -m e2e.explore.driver_relay SOCKET DRIVER_SOCKET`.
+"""Forward a Unix socket to the driver. The arguments are SOCKET and DRIVER_SOCKET.
 
 To the sidecars, the exit of this process is an exit of the driver. The driver itself keeps running,
 because `mockdriver explore` needs its journal and its faults.

@@ -15,7 +15,7 @@ from cluster.programs import (
     KUBERNETES_VARIABLE,
     PROGRAMS_VARIABLE,
 )
-from e2e.explore.patience import PATIENCE_VARIABLE
+from e2e.explore.run.patience import PATIENCE_VARIABLE
 
 _VARIABLES = (
     KUBERNETES_VARIABLE,

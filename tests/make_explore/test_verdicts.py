@@ -15,15 +15,16 @@ from cluster.builds import node_images
 from cluster.exits import Exit
 from cluster.processes import Processes
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore import components, patience, workload_objects
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
-from e2e.explore.actions import ACTIONS
-from e2e.explore.current_run import has_registered
-from e2e.explore.explorations import EXPLORATIONS, Faults, default_names
-from e2e.explore.explore_command import faulted_components
-from e2e.explore.kubernetes_workloads import WORKLOADS
-from e2e.explore.patience import Patience
-from e2e.explore.run_record import RunRecord
+from e2e.explore.families.actions import ACTIONS
+from e2e.explore.run import components, patience
+from e2e.explore.run.current_run import has_registered
+from e2e.explore.run.patience import Patience
+from e2e.explore.run.run_record import RunRecord
+from e2e.explore.run_workload import WORKLOADS
+from e2e.explore.supervisor.explore_command import faulted_components
+from e2e.explore.workloads import objects as workload_objects
+from e2e.explore.workloads.definition import EXPLORATIONS, Faults, default_names
 from mockdriver.explore import known_file
 from tools.bootstrap import ROOT
 
@@ -120,9 +121,9 @@ def test_forked_command_has_the_arguments_variables_output_and_exit_code_of_its_
         "import os, sys\ndef main(): print(os.environ['WORD'], *sys.argv[1:]); sys.exit('failed')"
     )
     socket, processes = str(tmp_path / "s"), Processes(tmp_path)
-    server = [sys.executable, "-m", "e2e.explore.fork_server", socket, "greeting"]
+    server = [sys.executable, "-m", "e2e.explore.run.fork_server", socket, "greeting"]
     processes.start("server", server, {"PYTHONPATH": f"{ROOT}:{tmp_path}"})
-    client = [sys.executable, ROOT / "e2e/explore/fork_client.py", socket, "greeting", "a b"]
+    client = [sys.executable, ROOT / "e2e/explore/run/fork_client.py", socket, "greeting", "a b"]
     try:
         wait_until(Path(socket).exists, "the server is listening")
         result = subprocess.run(

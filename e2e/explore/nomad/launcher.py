@@ -1,6 +1,6 @@
 """Run `mockdriver explore` against Nomad, in private network, mount and PID namespaces.
 
-By default, Nomad contacts cloud metadata addresses. nomad_agent.hcl disables that, and the network
+By default, Nomad contacts cloud metadata addresses. agent.hcl disables that, and the network
 namespace has only a loopback interface.
 """
 
@@ -22,7 +22,7 @@ import httpx
 
 from cluster import cgroups
 from cluster.waiting import wait_until
-from e2e.explore import nomad_workload
+from e2e.explore.nomad import workload
 
 CANNOT_EXPLORE = 2
 
@@ -68,14 +68,14 @@ def _explore_in_namespaces(directory: Path, options: Sequence[str]) -> int:
     directory.chmod(0o755)  # Nomad runs tasks as the user `nobody`.
     check = directory / "chroot/bin/check"
     check.parent.mkdir(parents=True)
-    subprocess.run(["cc", "-static", "-o", check, _HERE / "nomad_check.c"], check=True)
+    subprocess.run(["cc", "-static", "-o", check, _HERE / "check.c"], check=True)
     _start_nomad(directory)
     command = [
         *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={directory}/control.sock"),
         # Nomad sends an empty topology requirement in every CreateVolume request.
         "--ignore=empty-topology",
         *("--strict", "--settle=10s", "--timeout=3m", *options),
-        *("--", sys.executable, "-m", nomad_workload.__name__),
+        *("--", sys.executable, "-m", workload.__name__),
     ]
     return subprocess.run(command, check=False).returncode
 
@@ -84,10 +84,10 @@ def _start_nomad(directory: Path) -> None:
     """Start the agent and the plugin, and wait until the plugin is healthy."""
     variables = {
         "PATH": os.environ["PATH"],
-        "NOMAD_ADDR": nomad_workload.ADDRESS,
+        "NOMAD_ADDR": workload.ADDRESS,
         "NOMAD_CLI_SHOW_HINTS": "false",
     }
-    agent, plugin = (_render(name, directory) for name in ("nomad_agent.hcl", "nomad_plugin.hcl"))
+    agent, plugin = (_render(name, directory) for name in ("agent.hcl", "plugin.hcl"))
     log = directory / "nomad.log"
     with log.open("wb") as output:
         process = subprocess.Popen(
@@ -104,11 +104,11 @@ def _start_nomad(directory: Path) -> None:
         return response if response.is_success else None
 
     def is_plugin_healthy() -> bool:
-        response = get(f"plugin/csi/{nomad_workload.PLUGIN}")
+        response = get(f"plugin/csi/{workload.PLUGIN}")
         counts = ("ControllersHealthy", "NodesHealthy")
         return response is not None and all(response.json()[count] for count in counts)
 
-    with nomad_workload.connect() as api:
+    with workload.connect() as api:
         wait_until(lambda: get("nodes"), "Nomad has a leader")
         run = ["nomad", "job", "run", "-detach", str(plugin)]
         subprocess.run(run, env=variables, stdout=subprocess.DEVNULL, check=True)

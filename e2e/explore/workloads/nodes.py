@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from cluster.objects.kinds import CSI_NODE, NODE
 from cluster.users import KUBELET
-from e2e.explore.components import unregister_plugin
-from e2e.explore.current_run import has_registered
-from e2e.explore.run_record import run_record
-from e2e.explore.workload_objects import Objects, fresh_name
+from e2e.explore.run.components import unregister_plugin
+from e2e.explore.run.current_run import has_registered
+from e2e.explore.run.run_record import run_record
+from e2e.explore.workloads.objects import Objects, fresh_name
 from mockdriver.explore.cloud_changes import filled_node
 
 
