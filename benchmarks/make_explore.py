@@ -15,7 +15,7 @@ from statistics import median
 import click
 import psutil
 
-from e2e.explore.workloads.definition import DEFAULT_EXPLORATIONS
+from e2e.explore.workloads.catalog import default_names
 from tools.bootstrap import ROOT
 
 _POLL_SECONDS = 0.1
@@ -45,7 +45,7 @@ def main(baseline: Path, workloads: tuple[str, ...], rounds: int) -> None:
 
 def _start_times(checkout: Path, workloads: tuple[str, ...]) -> list[float]:
     """Return the seconds after which each workload started its first run, in ascending order."""
-    expected = len(workloads or DEFAULT_EXPLORATIONS)
+    expected = len(workloads or default_names())
     starts: dict[str, float] = {}
     with tempfile.TemporaryDirectory() as findings:
         arguments = f"ARGS={' '.join(workloads)} --findings={findings}"

@@ -18,6 +18,10 @@ from tools.bootstrap import ROOT
 SIDECAR_NAMESPACE = "kube-system"
 NODE_INFO_SIDECAR = "node-info-sidecar"
 KUBELET = "kubelet"
+ATTACHER = "csi-attacher"
+PROVISIONER = "csi-provisioner"
+RESIZER = "csi-resizer"
+SNAPSHOTTER = "csi-snapshotter"
 
 _NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.yaml"
 _SNAPSHOTTER_RBAC = ROOT / "deploy" / "components" / "snapshots" / "rbac.yaml"

@@ -19,12 +19,13 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.exits import Exit, exits_in
 from cluster.objects.kinds import CLAIM, Json
 from cluster.objects.volumes import claim_of_class
+from e2e.explore.families.catalog import FAMILIES
 from e2e.explore.run.patience import PATIENCE_VARIABLE
 from e2e.explore.supervisor.explore_command import explore_command
 from e2e.explore.supervisor.reproduction import reproduce_option
 from e2e.explore.supervisor.session import supervise
 from e2e.explore.supervisor.setup import prepare
-from e2e.explore.workloads.definition import Faults
+from e2e.explore.workloads.definition import FamilyName
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from tools.bootstrap import ROOT
 
@@ -49,11 +50,11 @@ def explorer(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -
     `before` runs when the environment is ready.
     """
 
-    def run(name, *options, faults=Faults.ERRORS, before=lambda: None):
-        prepare(cluster, environment, name, faults)
+    def run(name, *options, faults=FamilyName.ERRORS, before=lambda: None):
+        prepare(cluster, environment, name, FAMILIES[faults])
         before()
         command = explore_command(
-            cluster, environment, name, [*options, f"--findings={tmp_path}"], faults
+            cluster, environment, name, [*options, f"--findings={tmp_path}"], FAMILIES[faults]
         )
         with (tmp_path / "report").open("wb") as report:
             process = subprocess.Popen(command, stdout=report)
@@ -83,7 +84,7 @@ def test_page_finding_is_reproduced_and_its_files_explain_it(
 ) -> None:
     fault = "CreateVolume:2:delete-sources-timeout"
 
-    code, report = explore("clone", f"--only={fault}", faults=Faults.ACTIONS)
+    code, report = explore("clone", f"--only={fault}", faults=FamilyName.ACTIONS)
 
     assert code == 1, report
     evidence = tmp_path / fault.replace(":", "-") / "evidence"
@@ -107,7 +108,7 @@ def test_page_finding_is_reproduced_and_its_files_explain_it(
 def test_actions_find_the_disk_that_a_killed_provisioner_leaks(explore: Explore) -> None:
     fault = "CreateVolume:1:delete-workload-and-kill-after"
 
-    code, report = explore("provision", f"--only={fault}", "-ojson", faults=Faults.ACTIONS)
+    code, report = explore("provision", f"--only={fault}", "-ojson", faults=FamilyName.ACTIONS)
 
     assert code == 1, report
     (finding,) = json.loads(report)["findings"]
@@ -153,7 +154,7 @@ def test_calls_that_outlast_the_patience_are_no_stall_and_no_leak(
 
 
 def test_watches_are_discovered_and_delayed(explore: Explore) -> None:
-    code, report = explore("provision", "--kind=delayed-watch", "-ojson", faults=Faults.API)
+    code, report = explore("provision", "--kind=delayed-watch", "-ojson", faults=FamilyName.API)
 
     assert code == 0, report
     runs = {run["fault"]: run for run in json.loads(report)["runs"]}
@@ -171,7 +172,9 @@ def test_provisioner_sees_each_fault_of_a_write_and_recovers(
         "csi-provisioner/update/persistentvolumeclaims:1:conflicting-write",
     ]
 
-    code, report = explore("clone", *(f"--only={f}" for f in faults), "-ojson", faults=Faults.API)
+    code, report = explore(
+        "clone", *(f"--only={f}" for f in faults), "-ojson", faults=FamilyName.API
+    )
 
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", *faults], "passed")
@@ -181,7 +184,7 @@ def test_provisioner_sees_each_fault_of_a_write_and_recovers(
 
 
 def test_sidecars_start_while_the_driver_is_slow_or_unavailable(explore: Explore) -> None:
-    code, report = explore("provision", "-ojson", faults=Faults.STARTUP)
+    code, report = explore("provision", "-ojson", faults=FamilyName.STARTUP)
 
     assert code == 0, report
     assert outcomes(report)["csi-provisioner/start:1:slow-driver"] == "passed"
@@ -192,7 +195,7 @@ def test_pod_moves_on_when_its_selected_node_is_deleted(explore: Explore) -> Non
     faults = ["CreateVolume:1:delete-node-before", "CreateVolume:1:recreate-node-timeout"]
 
     code, report = explore(
-        "topology", *(f"--only={fault}" for fault in faults), "-ojson", faults=Faults.ACTIONS
+        "topology", *(f"--only={fault}" for fault in faults), "-ojson", faults=FamilyName.ACTIONS
     )
 
     assert code == 0, report
@@ -205,7 +208,7 @@ def test_sidecars_that_lose_the_driver_do_not_disturb_the_next_run(
     faults = ["DeleteVolume:1:stop-driver-after", "CreateVolume:1:kill-caller-before"]
 
     code, report = explore(
-        "provision", *(f"--only={fault}" for fault in faults), "-ojson", faults=Faults.ACTIONS
+        "provision", *(f"--only={fault}" for fault in faults), "-ojson", faults=FamilyName.ACTIONS
     )
 
     assert code == 0, report
@@ -218,7 +221,7 @@ def test_registration_survives_a_failed_write_of_the_kubelet(
 ) -> None:
     fault = "kubelet/update/csinodes:1:failed-write"
 
-    code, report = explore("register", f"--only={fault}", "-ojson", faults=Faults.API)
+    code, report = explore("register", f"--only={fault}", "-ojson", faults=FamilyName.API)
 
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
@@ -227,7 +230,7 @@ def test_registration_survives_a_failed_write_of_the_kubelet(
 def test_kubelet_that_restarts_before_the_registration_is_no_stall(explore: Explore) -> None:
     fault = "kubelet/start:1:slow-driver"
 
-    code, report = explore("register", f"--only={fault}", "-ojson", faults=Faults.STARTUP)
+    code, report = explore("register", f"--only={fault}", "-ojson", faults=FamilyName.STARTUP)
 
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
@@ -241,7 +244,9 @@ def test_own_attacher_is_explored_in_place_of_the_node_info_sidecar(
     options = [*(f"--only={fault}" for fault in faults), "-ojson"]
 
     with cluster.driver_environment(programs=replace(cluster.programs, attacher=attacher)) as own:
-        code, report = explorer(cluster, own, tmp_path)("register", *options, faults=Faults.ACTIONS)
+        code, report = explorer(cluster, own, tmp_path)(
+            "register", *options, faults=FamilyName.ACTIONS
+        )
         log = own.sidecars[0].process.log
 
     assert code == 0, report

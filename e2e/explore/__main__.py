@@ -24,17 +24,13 @@ from cluster.programs import ProgramNotFound, Programs
 from cluster.run_directory import run_directory
 from cluster.signals import handle_termination_signals
 from cluster.waiting import WaitTimeout
-from e2e.explore.families.actions import ACTIONS
+from e2e.explore.families.catalog import ERRORS, FAMILIES
+from e2e.explore.families.family import Family
 from e2e.explore.nomad import launcher as nomad
 from e2e.explore.nomad.launcher import CANNOT_EXPLORE
 from e2e.explore.supervisor.reproduction import reproduce_option
 from e2e.explore.supervisor.session import Limits, Session, control_plane_programs
-from e2e.explore.workloads.definition import (
-    DEFAULT_EXPLORATIONS,
-    EXPLORATIONS,
-    Faults,
-    default_names,
-)
+from e2e.explore.workloads.catalog import WORKLOADS, default_names
 from tools import go_programs
 from tools.bootstrap import CACHE
 
@@ -45,7 +41,6 @@ KNOWN_FINDINGS = Path(__file__).with_name("known-findings.yaml")
 
 _MAX_CLUSTERS = 3
 """How many families run at once. Alone, a family leaves the CPUs idle during its last workloads."""
-_LONGEST_FIRST = [Faults.ACTIONS, Faults.API, Faults.CONTROLLERS, Faults.ERRORS, Faults.STARTUP]
 
 
 def main(arguments: list[str]) -> int:
@@ -53,9 +48,8 @@ def main(arguments: list[str]) -> int:
     options, explore_options = _parse(arguments[:split]), arguments[split + 1 :]
     names = [name for name in options.names if name != NOMAD]
     if names:
-        real_nodes = any(EXPLORATIONS[name].real_nodes for name in names)
+        real_nodes = any(WORKLOADS[name].real_nodes for name in names)
         prepare_explore(Programs.from_environment(), real_nodes=real_nodes)
-    if {Faults.API, Faults.CONTROLLERS} & set(options.families):
         go_programs.program("api-proxy")
     handle_termination_signals()
     codes: dict[str, int] = {}
@@ -63,7 +57,7 @@ def main(arguments: list[str]) -> int:
         if names:
             codes |= _explore_kubernetes(names, options, explore_options)
         if NOMAD in options.names:
-            own = _workload_options(NOMAD, Faults.ERRORS, options, explore_options)
+            own = _workload_options(NOMAD, ERRORS, options, explore_options)
             findings = f"--findings={options.findings / NOMAD}"
             codes[NOMAD] = nomad.explore([findings, f"--workload={NOMAD}", *own])
     except (UnexpectedExit, WaitTimeout, ProgramNotFound) as error:
@@ -90,21 +84,21 @@ def summarize(codes: Mapping[str, int]) -> int:
 
 def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m e2e.explore", description=__doc__)
-    allowed = ", ".join([*EXPLORATIONS, NOMAD])
-    default = ", ".join(DEFAULT_EXPLORATIONS)
+    allowed = ", ".join([*WORKLOADS, NOMAD])
+    default = ", ".join(default_names())
     parser.add_argument(
         "names", nargs="*", metavar="NAME", help=f"one of {allowed} (default: {default})"
     )
     families = parser.add_mutually_exclusive_group()
-    for faults, text in _FAULT_OPTIONS.items():
+    for family in (each for each in FAMILIES.values() if each.options):
         families.add_argument(
-            f"--{faults}", dest="families", action="store_const", const=[faults], help=text
+            *family.options, dest="families", action="store_const", const=[family], help=family.help
         )
     families.add_argument(
         "--everything",
         dest="families",
         action="store_const",
-        const=_LONGEST_FIRST,
+        const=list(FAMILIES.values()),
         help="run every family of faults, by default on all Kubernetes workloads",
     )
     parser.add_argument("--no-known", action="store_true", help="report known findings too")
@@ -115,33 +109,24 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="DIRECTORY",
         help="save reports and findings here (default: .cache/findings)",
     )
-    parser.set_defaults(families=[Faults.ERRORS])
+    parser.set_defaults(families=[ERRORS])
     options = parser.parse_intermixed_args(arguments)
     everything = len(options.families) > 1
     options.defaults = {
-        faults: default_names(faults, everything=everything)
-        for faults in (() if options.names else options.families)
+        family: default_names(family.name, everything=everything)
+        for family in (() if options.names else options.families)
     }
     options.names = list(dict.fromkeys(chain(options.names, *options.defaults.values())))
-    if options.families != [Faults.ERRORS] and NOMAD in options.names:
+    if options.families != [ERRORS] and NOMAD in options.names:
         parser.error(f"{NOMAD} supports only injected errors; omit the option that selects others")
     for name in options.names:
-        if name != NOMAD and name not in EXPLORATIONS:
+        if name != NOMAD and name not in WORKLOADS:
             parser.error(f"NAME is {name!r}; it must be one of {allowed}")
-    if real := [name for name in options.names if name != NOMAD and EXPLORATIONS[name].real_nodes]:
+    if real := [name for name in options.names if name != NOMAD and WORKLOADS[name].real_nodes]:
         real_node.install_packages()
         if reason := real_node.unavailable_reason():
             parser.error(f"{real[0]} needs real nodes: {reason}")
     return options
-
-
-_FAULT_OPTIONS = {
-    Faults.ACTIONS: f"inject no errors, but act while each call is held: {', '.join(ACTIONS)}",
-    Faults.API: "delay each watch of a sidecar or kubelet, and make each write fail, time out or "
-    "conflict",
-    Faults.STARTUP: "restart each sidecar or kubelet while the whole driver is slow or unavailable",
-    Faults.CONTROLLERS: "inject the API faults into kube-controller-manager, by default for mount",
-}
 
 
 def _explore_kubernetes(
@@ -150,19 +135,19 @@ def _explore_kubernetes(
     """Explore each family of faults on a cluster of its own, and return the exit codes."""
     limits = Limits()
 
-    def explore(faults: Faults) -> Mapping[str, int]:
+    def explore(family: Family) -> Mapping[str, int]:
         def workload_options(name: str) -> list[str]:
-            return _workload_options(name, faults, options, explore_options)
+            return _workload_options(name, family, options, explore_options)
 
         if limits.stop.is_set():
             return {}
-        selected = options.defaults.get(faults, names)
-        findings = options.findings / faults if len(options.families) > 1 else options.findings
+        selected = options.defaults.get(family, names)
+        findings = options.findings / family.name if len(options.families) > 1 else options.findings
         with (
             run_directory() as directory,
             running_cluster(directory, control_plane_programs(selected)) as cluster,
         ):
-            return Session(cluster, faults, findings, workload_options, limits).explore(selected)
+            return Session(cluster, family, findings, workload_options, limits).explore(selected)
 
     codes: dict[str, int] = {}
     isolate_mounts()
@@ -176,10 +161,10 @@ def _explore_kubernetes(
 
 
 def _workload_options(
-    name: str, faults: Faults, options: argparse.Namespace, explore_options: Sequence[str]
+    name: str, family: Family, options: argparse.Namespace, explore_options: Sequence[str]
 ) -> list[str]:
     """Add the known findings and the reproduce command to the user's `explore_options`."""
-    arguments = [name, *faults.options]
+    arguments = [name, *family.options]
     given = {option.partition("=")[0] for option in explore_options}
     known = [] if given & {"--known", "--write-known"} else [f"--known={KNOWN_FINDINGS}"]
     if options.no_known:

@@ -17,14 +17,14 @@ from cluster.processes import Processes
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
 from e2e.explore.families.actions import ACTIONS
+from e2e.explore.families.catalog import FAMILIES
 from e2e.explore.run import components, patience
 from e2e.explore.run.current_run import has_registered
 from e2e.explore.run.patience import Patience
 from e2e.explore.run.run_record import RunRecord
-from e2e.explore.run_workload import WORKLOADS
-from e2e.explore.supervisor.explore_command import faulted_components
 from e2e.explore.workloads import objects as workload_objects
-from e2e.explore.workloads.definition import EXPLORATIONS, Faults, default_names
+from e2e.explore.workloads.catalog import WORKLOADS, default_names
+from e2e.explore.workloads.definition import FamilyName
 from mockdriver.explore import known_file
 from tools.bootstrap import ROOT
 
@@ -206,22 +206,22 @@ def test_workload_that_was_not_explored_fails_the_command(capsys, codes, code, t
 @pytest.mark.parametrize(
     ("name", "faults", "expected"),
     [
-        ("modify", Faults.API, ["csi-resizer"]),
-        ("restore", Faults.API, ["csi-provisioner", "snapshot-controller"]),
-        ("refresh", Faults.STARTUP, ["csi-attacher", "kubelet", "node-info-sidecar"]),
-        ("mount", Faults.CONTROLLERS, ["kube-controller-manager"]),
+        ("modify", FamilyName.API, ["csi-resizer"]),
+        ("restore", FamilyName.API, ["csi-provisioner", "snapshot-controller"]),
+        ("refresh", FamilyName.STARTUP, ["csi-attacher", "kubelet", "node-info-sidecar"]),
+        ("mount", FamilyName.CONTROLLERS, ["kube-controller-manager"]),
     ],
 )
 def test_components_that_call_the_explored_rpcs_get_faults(name, faults, expected):
-    exploration = EXPLORATIONS[name]
+    workload = WORKLOADS[name]
 
-    assert faulted_components(exploration, exploration.rpcs, faults) == expected
+    assert FAMILIES[faults].faulted_components(workload, workload.rpcs) == expected
 
 
 def test_everything_explores_each_workload_and_the_page_describes_each():
     page = (ROOT / "docs/explore-kubernetes.md").read_text(encoding="utf-8")
 
-    explored = {name for faults in Faults for name in default_names(faults, everything=True)}
+    explored = {name for faults in FamilyName for name in default_names(faults, everything=True)}
 
     assert explored == set(WORKLOADS)
     assert [name for name in (*WORKLOADS, *ACTIONS) if f"`{name}`" not in page] == []

@@ -7,18 +7,22 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from cluster.api import Api
+from cluster.driver_environment import DriverEnvironment
 from cluster.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
 from cluster.users import KUBELET
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore.run import components
+from e2e.explore.families.family import Family
+from e2e.explore.run import components, driver_relay
 from e2e.explore.run.current_run import connect, node_names
 from e2e.explore.run.driver_relay import OUTAGE_SECONDS
 from e2e.explore.run.patience import slowdown
 from e2e.explore.run.run_record import RunRecord, run_record, sidecar_names
+from e2e.explore.workloads.definition import FamilyName, Workload
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
 
@@ -144,6 +148,26 @@ ACTIONS: Mapping[str, tuple[_Change | None, bool]] = {
     "recreate-node": (recreate_node, False),
     "replace-node": (replace_node, False),
 }
+
+
+class Actions(Family):
+    name = FamilyName.ACTIONS
+    help = f"inject no errors, but act while each call is held: {', '.join(ACTIONS)}"
+    # This keeps a sidecar from giving up on a held call while a slow action runs.
+    sidecar_flags = ("--timeout=2m",)
+    runs_per_call = 3  # An action runs before a call, after it, and after a timeout.
+
+    def actions(self, workload: Workload) -> Sequence[str]:
+        return [*GENERAL_ACTIONS, *workload.node_actions]
+
+    def after_driver(self, environment: DriverEnvironment) -> None:
+        """Connect the sidecars to the driver through a socket that an action can close."""
+        environment.socket = environment.directory / driver_relay.SOCKET
+        sockets = [str(environment.socket), str(environment.driver.socket)]
+        environment.processes.start(
+            driver_relay.NAME, [sys.executable, "-m", driver_relay.__name__, *sockets]
+        )
+        wait_until(environment.socket.exists, "the relay has a socket")
 
 
 def main() -> None:

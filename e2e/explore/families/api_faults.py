@@ -8,12 +8,17 @@ lost-write`.
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import httpx
 
+from cluster.cluster import Cluster
+from cluster.driver_environment import DriverEnvironment
+from cluster.reserved_port import LOOPBACK
 from cluster.waiting import wait_until
+from e2e.explore.families.family import Family
 from e2e.explore.run.run_record import (
     current_fault,
     environment_directory,
@@ -21,6 +26,8 @@ from e2e.explore.run.run_record import (
     offer_faults,
     report_fault_reached,
 )
+from e2e.explore.workloads.definition import FamilyName, Workload
+from tools import go_programs
 
 KINDS = ("delayed-watch", "failed-write", "lost-write", "conflicting-write")
 
@@ -29,6 +36,29 @@ _SOCKET = "api-proxy.sock"
 _HEARTBEAT = "kubelet/patch/nodes/status"
 _MAX_HEARTBEATS = 3
 """The kubelet repeats this write every second, so only the first few get faults."""
+
+
+class ApiFaults(Family):
+    name = FamilyName.API
+    help = (
+        "delay each watch of a sidecar or kubelet, and make each write fail, time out or conflict"
+    )
+    has_own_snapshot_controller = True
+
+    def custom_kinds(self, workload: Workload) -> Sequence[str]:
+        return KINDS
+
+    def before_driver(self, cluster: Cluster, environment: DriverEnvironment) -> None:
+        port = start_proxy(cluster, environment)
+        environment.proxy_kubelets(port)
+        server = f"https://{LOOPBACK}:{port}"
+        environment.kubeconfigs = proxied(environment.directory, environment.kubeconfigs, server)
+
+
+def start_proxy(cluster: Cluster, environment: DriverEnvironment) -> int:
+    flags = proxy_flags(environment.directory, cluster.kubeconfig, cluster.key_file)
+    environment.processes.start("api-proxy", [str(go_programs.program("api-proxy")), *flags])
+    return proxy_port(environment.directory)
 
 
 def proxy_flags(directory: Path, kubeconfig: Path, key: Path) -> list[str]:

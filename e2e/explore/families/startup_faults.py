@@ -6,9 +6,11 @@ A fault's name gives the component, as in `csi-attacher/start:1:slow-driver`.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 from cluster.users import KUBELET
+from e2e.explore.families.family import Family
 from e2e.explore.run import components
 from e2e.explore.run.current_run import CurrentRun
 from e2e.explore.run.run_record import (
@@ -20,6 +22,7 @@ from e2e.explore.run.run_record import (
     run_record,
     sidecar_names,
 )
+from e2e.explore.workloads.definition import FamilyName, Workload
 from mockdriver.client import ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
 
@@ -30,6 +33,14 @@ _FAULTS = {
     "unavailable-driver": Fault(name=_NAME, rpc="*", code="UNAVAILABLE", times=3, optional=True),
 }
 KINDS = tuple(_FAULTS)
+
+
+class StartupFaults(Family):
+    name = FamilyName.STARTUP
+    help = "restart each sidecar or kubelet while the whole driver is slow or unavailable"
+
+    def custom_kinds(self, workload: Workload) -> Sequence[str]:
+        return KINDS
 
 
 def begin(run: CurrentRun) -> None:

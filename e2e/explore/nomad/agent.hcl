@@ -1,4 +1,4 @@
-# nomad.py replaces @DIR@, and runs this agent only in private namespaces.
+# launcher.py replaces @DIR@, and runs this agent only in private namespaces.
 data_dir             = "@DIR@/d"
 bind_addr            = "127.0.0.1"
 disable_update_check = true

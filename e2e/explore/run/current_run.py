@@ -31,13 +31,15 @@ from cluster.objects.kinds import (
 from cluster.objects.volumes import attachment_name
 from e2e.explore.run.patience import Patience
 from e2e.explore.run.run_record import run_record
-from e2e.explore.workloads.definition import RESIDENT
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1.journal_pb2 import CallFilter
 from mockdriver.explore.rpcs import RPCS
 
 NODES_VARIABLE = "MOCKDRIVER_E2E_NODES"
 """Holds the names of the workload's nodes by instance ID, as a JSON object."""
+
+RESIDENT = "resident-"
+"""The prefix of a resident volume's disk ID and PersistentVolume name."""
 
 _KINDS = (
     *(POD, GROUP_SNAPSHOT, SNAPSHOT, CLAIM),

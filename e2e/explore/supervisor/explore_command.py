@@ -7,37 +7,22 @@ import os
 import shlex
 import sys
 from collections.abc import Sequence
-from fnmatch import fnmatchcase
 from types import ModuleType
 
 from cluster import snapshots
 from cluster.cluster import Cluster
-from cluster.control_plane import CONTROLLER_MANAGER
 from cluster.driver_environment import DriverEnvironment
 from e2e.explore import run_workload
-from e2e.explore.families import actions, api_faults, startup_faults
-from e2e.explore.run import components, fork_client
+from e2e.explore.families import actions
+from e2e.explore.families.catalog import ERRORS
+from e2e.explore.families.family import Family
+from e2e.explore.run import fork_client
 from e2e.explore.run.current_run import NODES_VARIABLE
 from e2e.explore.run.patience import PATIENCE_VARIABLE
 from e2e.explore.run.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE, SIDECARS_VARIABLE
 from e2e.explore.supervisor.setup import fork_socket
 from e2e.explore.verdicts import settling
-from e2e.explore.workloads import volume_health
-from e2e.explore.workloads.definition import EXPLORATIONS, Exploration, Faults
-from mockdriver.explore.kinds import DEFAULT_KINDS
-from mockdriver.explore.rpcs import RPCS
-
-_CUSTOM_KINDS = {
-    Faults.API: api_faults.KINDS,
-    Faults.CONTROLLERS: api_faults.KINDS,
-    Faults.STARTUP: startup_faults.KINDS,
-}
-
-_POINTS = 3
-"""An action runs before a call, after it, and after a timeout."""
-
-_CONTROLLER_PATIENCE_SECONDS = 40
-"""The PersistentVolume controller repeats a failed write only at its resync, every 15 seconds."""
+from e2e.explore.workloads.catalog import WORKLOADS
 
 
 def explore_command(
@@ -45,7 +30,7 @@ def explore_command(
     environment: DriverEnvironment,
     name: str,
     options: Sequence[str],
-    faults: Faults = Faults.ERRORS,
+    family: Family = ERRORS,
 ) -> list[str]:
     """Return the `mockdriver explore` command. `options` override the defaults."""
 
@@ -53,33 +38,27 @@ def explore_command(
         client = [sys.executable, "-I", "-S", fork_client.__file__, str(fork_socket(environment))]
         return [*client, module.__name__, *arguments, environment.name]
 
-    exploration = EXPLORATIONS[name]
+    workload = WORKLOADS[name]
     given = {option.partition("=")[0] for option in options}
-    rpcs = ["*"] if "--rpc" in given else exploration.rpcs
+    rpcs = ["*"] if "--rpc" in given else workload.rpcs
     sidecars = {sidecar.name for sidecar in environment.sidecars}
+    patience = max(workload.patience_seconds, family.min_patience_seconds)
     variables = {
         "KUBECONFIG": cluster.kubeconfig,
         DIRECTORY_VARIABLE: environment.directory,
         NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
         SIDECARS_VARIABLE: ",".join(sidecars - {snapshots.CONTROLLER}),
-        COMPONENTS_VARIABLE: ",".join(faulted_components(exploration, rpcs, faults)),
-        PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or _patience(exploration, faults),
+        COMPONENTS_VARIABLE: ",".join(family.faulted_components(workload, rpcs)),
+        PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or patience,
     }
     defaults = [f"--rpc={rpc}" for rpc in rpcs if "--rpc" not in given]
-    kinds: Sequence[str] = _CUSTOM_KINDS.get(faults, ())
-    defaults += [f"--custom-kind={kind}" for kind in kinds]
-    if faults is Faults.ACTIONS:
-        kinds = [*actions.GENERAL_ACTIONS, *exploration.node_actions]
-        defaults += [f"--while-held={kind}={shlex.join(command(actions, kind))}" for kind in kinds]
-    elif faults is Faults.ERRORS and exploration.has_snapshots:
-        kinds = [*(kind.name for kind in DEFAULT_KINDS), "unready-snapshot"]
-    elif faults is Faults.ERRORS and exploration.has_health:
-        kinds = [*(kind.name for kind in DEFAULT_KINDS), volume_health.KIND]
-        defaults.append(f"--custom-kind={volume_health.KIND}")
+    defaults += [f"--custom-kind={kind}" for kind in family.custom_kinds(workload)]
+    for action in family.actions(workload):
+        defaults.append(f"--while-held={action}={shlex.join(command(actions, action))}")
+    kinds = family.kinds(workload)
     defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
-    if exploration.max_calls and faults not in _CUSTOM_KINDS and "--only" not in given:
-        per_call = _POINTS * len(kinds) if faults is Faults.ACTIONS else len(kinds or DEFAULT_KINDS)
-        defaults.append(f"--max-runs={exploration.max_calls * per_call}")
+    if workload.max_calls and family.runs_per_call and "--only" not in given:
+        defaults.append(f"--max-runs={workload.max_calls * family.runs_per_call * len(kinds)}")
     endpoint = environment.driver.socket
     return [
         *("env", *(f"{variable}={value}" for variable, value in variables.items())),
@@ -87,24 +66,7 @@ def explore_command(
         *(f"--workload={name}", "--strict", "--preset=kubernetes", "--timeout=15m"),
         *(f"--settle-command={shlex.join(command(settling))}", "--settle=0s"),
         *defaults,
-        *exploration.options,
+        *workload.options,
         *options,
         *("--", *command(run_workload, name)),
     ]
-
-
-def faulted_components(exploration: Exploration, rpcs: Sequence[str], faults: Faults) -> list[str]:
-    """Return the components that get API and startup faults: those that call one of `rpcs`.
-
-    Every workload provisions a volume, for example, but not all need faults in csi-provisioner.
-    """
-    if faults is Faults.CONTROLLERS:
-        return [CONTROLLER_MANAGER]
-    selected = [rpc for rpc in RPCS if any(fnmatchcase(rpc, pattern) for pattern in rpcs)]
-    names = {name for rpc in selected for name in components.callers(rpc)}
-    return sorted(names | ({snapshots.CONTROLLER} if exploration.has_snapshots else set()))
-
-
-def _patience(exploration: Exploration, faults: Faults) -> int:
-    minimum = _CONTROLLER_PATIENCE_SECONDS if faults is Faults.CONTROLLERS else 0
-    return max(exploration.patience_seconds, minimum)

@@ -18,6 +18,7 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.processes import STOP_SECONDS, UnexpectedExit
 from cluster.programs import Programs
 from cluster.waiting import WaitTimeout
+from e2e.explore.families.family import Family
 from e2e.explore.nomad.launcher import CANNOT_EXPLORE
 from e2e.explore.supervisor.explore_command import explore_command
 from e2e.explore.supervisor.setup import (
@@ -25,7 +26,7 @@ from e2e.explore.supervisor.setup import (
     prepare_snapshots,
     restart_components,
 )
-from e2e.explore.workloads.definition import EXPLORATIONS, Faults
+from e2e.explore.workloads.catalog import WORKLOADS
 
 _POLL_SECONDS = 0.2
 _MAX_WORKLOADS = 10
@@ -37,12 +38,12 @@ _MAX_STARTING = 2
 def control_plane_programs(names: Sequence[str]) -> Programs:
     """Return the user's programs, with the API server flags that these workloads need."""
     program = "kube-apiserver"
-    flags = [flag for name in names for flag in EXPLORATIONS[name].program_flags.get(program, ())]
+    flags = [flag for name in names for flag in WORKLOADS[name].program_flags.get(program, ())]
     return replace(Programs.from_environment(), flags={program: flags})
 
 
 def workload_programs(cluster: Cluster, name: str) -> Programs:
-    return replace(cluster.programs, flags=EXPLORATIONS[name].program_flags)
+    return replace(cluster.programs, flags=WORKLOADS[name].program_flags)
 
 
 class Limits:
@@ -60,13 +61,13 @@ class Session:
     def __init__(
         self,
         cluster: Cluster,
-        faults: Faults,
+        family: Family,
         findings: Path,
         options: Callable[[str], Sequence[str]],
         limits: Limits,
     ) -> None:
         self._cluster = cluster
-        self._faults = faults
+        self._family = family
         self._findings = findings
         self._options = options
         self._limits = limits
@@ -74,8 +75,8 @@ class Session:
 
     def explore(self, names: Sequence[str]) -> Mapping[str, int]:
         """Print each workload's report in order, and return the exit codes by title."""
-        if any(EXPLORATIONS[name].has_snapshots for name in names):
-            prepare_snapshots(self._cluster, self._faults)
+        if any(WORKLOADS[name].has_snapshots for name in names):
+            prepare_snapshots(self._cluster, self._family)
         with ThreadPoolExecutor(len(names)) as pool:
             try:
                 results = {name: pool.submit(self._explore_in_turn, name) for name in names}
@@ -93,16 +94,14 @@ class Session:
         return {self._title(name): result.result() for name, result in results.items()}
 
     def _title(self, name: str) -> str:
-        return " ".join([name, *self._faults.options])
+        return " ".join([name, *self._family.options])
 
     def _report(self, name: str) -> Path:
         return self._findings / name / "report.txt"
 
     def _explore_in_turn(self, name: str) -> int:
         """Wait for a turn. Workloads that inject faults into a shared controller run one by one."""
-        is_exclusive = self._faults is Faults.CONTROLLERS or (
-            self._faults is Faults.API and EXPLORATIONS[name].has_snapshots
-        )
+        is_exclusive = self._family.is_exclusive(WORKLOADS[name])
         with self._shared_controller if is_exclusive else self._limits.running:
             return CANNOT_EXPLORE if self._limits.stop.is_set() else self._explore(name)
 
@@ -119,8 +118,7 @@ class Session:
                 finally:
                     for log in environment.processes.logs.glob("*.log"):
                         shutil.copy(log, logs)
-                    if self._faults is Faults.CONTROLLERS:  # The workload's proxy is about to stop.
-                        self._cluster.restart_controllers()
+                    self._family.after_exploration(self._cluster)
         except (UnexpectedExit, WaitTimeout) as error:
             with self._report(name).open("a", encoding="utf-8") as report:
                 report.write(f"Error: {error}\nThe logs are saved in {logs}\n")
@@ -130,9 +128,9 @@ class Session:
         with self._limits.starting:
             if self._limits.stop.is_set():
                 return CANNOT_EXPLORE
-            prepare(self._cluster, environment, name, self._faults)
+            prepare(self._cluster, environment, name, self._family)
         options = [f"--findings={self._findings / name}", *self._options(name)]
-        command = explore_command(self._cluster, environment, name, options, self._faults)
+        command = explore_command(self._cluster, environment, name, options, self._family)
         print(f"{name}: writing progress to {self._report(name)}\n", end="", flush=True)
         with self._report(name).open("ab") as output:
             process = subprocess.Popen(command, stdout=output, stderr=output)

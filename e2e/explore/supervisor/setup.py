@@ -13,14 +13,16 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
 from cluster.objects.volumes import csi_driver, storage_class
 from cluster.published_volumes import create_published_volumes
-from cluster.reserved_port import LOOPBACK
 from cluster.waiting import wait_until
 from e2e.explore import run_workload
-from e2e.explore.families import actions, api_faults
+from e2e.explore.families import actions
+from e2e.explore.families.catalog import ERRORS
+from e2e.explore.families.family import Family
 from e2e.explore.run import driver_relay, evidence, fork_server
+from e2e.explore.run.current_run import RESIDENT
 from e2e.explore.verdicts import settling
-from e2e.explore.workloads.definition import EXPLORATIONS, RESIDENT, SCENARIO, Exploration, Faults
-from tools import go_programs
+from e2e.explore.workloads.catalog import WORKLOADS
+from e2e.explore.workloads.definition import Workload
 
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
 """Limits the sidecars' backoff, so that a pending retry is not mistaken for a leak."""
@@ -31,126 +33,98 @@ _RATE_LIMIT_FLAGS = ("--kube-api-qps=100", "--kube-api-burst=200")
 _SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
 """Lets csi-provisioner remove its leftover finalizers within a run, instead of after 5 minutes."""
 
-_ACTION_FLAGS = ("--timeout=2m",)
-"""Keeps a sidecar from giving up on a held call while a slow action runs."""
+_SCENARIO = Path(__file__).parent.parent / "workloads" / "scenario.yaml"
 
 
-def prepare_snapshots(cluster: Cluster, faults: Faults) -> None:
+def prepare_snapshots(cluster: Cluster, family: Family) -> None:
     """Install the snapshot CRDs, and the snapshot-controller that all workloads share.
 
     An API fault in a shared controller would disturb the other workloads. With those faults, each
     workload starts its own instead, so only one workload with snapshots can run at a time.
     """
-    if faults is Faults.API:
+    if family.has_own_snapshot_controller:
         snapshots.create_snapshot_crds(cluster.api)
     else:
         cluster.start_snapshot_controller([*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
 
 
 def prepare(
-    cluster: Cluster, environment: DriverEnvironment, name: str, faults: Faults = Faults.ERRORS
+    cluster: Cluster, environment: DriverEnvironment, name: str, family: Family = ERRORS
 ) -> None:
     """Start the driver, nodes and sidecars that the workload `name` needs, and create its classes.
 
     A workload with snapshots needs `prepare_snapshots` first.
     """
-    exploration = EXPLORATIONS[name]
+    workload = WORKLOADS[name]
     modules = [module.__name__ for module in (run_workload, actions, settling)]
     server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(environment)), *modules]
     environment.processes.start("fork-server", server)
-    _create_classes(environment, exploration)
-    if faults in (Faults.API, Faults.CONTROLLERS):
-        _start_api_proxy(cluster, environment, faults)
-    if exploration.real_nodes:
-        environment.real.kubelet_settings = exploration.kubelet_settings
-        environment.start_real_nodes(exploration.nodes)
+    _create_classes(environment, workload)
+    family.before_driver(cluster, environment)
+    if workload.real_nodes:
+        environment.real.kubelet_settings = workload.kubelet_settings
+        environment.start_real_nodes(workload.nodes)
     scenario = environment.directory / "scenario.yaml"
-    scenario.write_text(_scenario(environment, exploration), encoding="utf-8")
-    environment.start_driver(scenario, exploration.driver_flags, node_info=False, registered=False)
-    nodes = {instance: environment.node_name(instance) for instance in exploration.nodes}
+    scenario.write_text(_scenario(environment, workload), encoding="utf-8")
+    environment.start_driver(scenario, workload.driver_flags, node_info=False, registered=False)
+    nodes = {instance: environment.node_name(instance) for instance in workload.nodes}
     create_published_volumes(
         cluster.api, environment.driver.control, environment.driver_name, nodes
     )
-    if faults is Faults.ACTIONS:
-        _start_relay(environment)
-    _start_sidecars(cluster, environment, exploration, faults)
-    if not exploration.real_nodes:
-        environment.start_nodes(exploration.nodes, registered=False)
+    family.after_driver(environment)
+    _start_sidecars(cluster, environment, workload, family)
+    if not workload.real_nodes:
+        environment.start_nodes(workload.nodes, registered=False)
     for node in environment.nodes:
         node.wait_until_registered(environment.driver_name)
     wait_until(fork_socket(environment).exists, "the fork server is listening")
-    _follow_logs(cluster, environment, exploration)
+    _follow_logs(cluster, environment, workload)
 
 
 def fork_socket(environment: DriverEnvironment) -> Path:
     return environment.directory / "fork.sock"
 
 
-def _scenario(environment: DriverEnvironment, exploration: Exploration) -> str:
-    scenario = yaml.safe_load(SCENARIO)
+def _scenario(environment: DriverEnvironment, workload: Workload) -> str:
+    scenario = yaml.safe_load(_SCENARIO.read_bytes())
     for instance in scenario["cloud"]["instances"]:
-        if exploration.has_resident_volume and instance["id"] == exploration.nodes[0]:
+        if workload.has_resident_volume and instance["id"] == workload.nodes[0]:
             instance["published"] = [RESIDENT + environment.name]
     return yaml.safe_dump(scenario)
 
 
-def _create_classes(environment: DriverEnvironment, exploration: Exploration) -> None:
+def _create_classes(environment: DriverEnvironment, workload: Workload) -> None:
     name, driver = environment.name, environment.driver_name
-    environment.namespace.create(csi_driver(driver, **exploration.driver_spec))
+    environment.namespace.create(csi_driver(driver, **workload.driver_spec))
     environment.namespace.create(
-        storage_class(name, driver=driver, wait=exploration.waits_for_consumer)
+        storage_class(name, driver=driver, wait=workload.waits_for_consumer)
     )
-    for kind in (SNAPSHOT_CLASS, GROUP_CLASS) if exploration.has_snapshots else ():
+    for kind in (SNAPSHOT_CLASS, GROUP_CLASS) if workload.has_snapshots else ():
         environment.namespace.create(kind.manifest(name, driver=driver, deletionPolicy="Delete"))
 
 
-def _start_api_proxy(cluster: Cluster, environment: DriverEnvironment, faults: Faults) -> None:
-    directory = environment.directory
-    flags = api_faults.proxy_flags(directory, cluster.kubeconfig, cluster.key_file)
-    environment.processes.start("api-proxy", [str(go_programs.program("api-proxy")), *flags])
-    port = api_faults.proxy_port(directory)
-    server = f"https://{LOOPBACK}:{port}"
-    if faults is Faults.CONTROLLERS:
-        cluster.restart_controllers(server)
-    else:
-        environment.proxy_kubelets(port)
-        environment.kubeconfigs = api_faults.proxied(directory, environment.kubeconfigs, server)
-
-
-def _start_relay(environment: DriverEnvironment) -> None:
-    """Connect the sidecars to the driver through a socket that an action can close."""
-    environment.socket = environment.directory / driver_relay.SOCKET
-    sockets = [str(environment.socket), str(environment.driver.socket)]
-    environment.processes.start(
-        driver_relay.NAME, [sys.executable, "-m", driver_relay.__name__, *sockets]
-    )
-    wait_until(environment.socket.exists, "the relay has a socket")
-
-
 def _start_sidecars(
-    cluster: Cluster, environment: DriverEnvironment, exploration: Exploration, faults: Faults
+    cluster: Cluster, environment: DriverEnvironment, workload: Workload, family: Family
 ) -> None:
-    flags = [*_RETRY_FLAGS, *(_ACTION_FLAGS if faults is Faults.ACTIONS else ())]
+    flags = [*_RETRY_FLAGS, *family.sidecar_flags]
     if environment.gate:
         environment.start_node_info(flags)
     flags += _RATE_LIMIT_FLAGS
     sweep = []
-    if exploration.has_snapshots:
+    if workload.has_snapshots:
         sweep = cluster.programs.supported_flags("csi-provisioner", _SWEEP_FLAG)
     environment.start_sidecar("csi-provisioner", [*flags, *sweep])
-    for sidecar in exploration.sidecars:
+    for sidecar in workload.sidecars:
         environment.start_sidecar(sidecar, flags)
-    if exploration.has_snapshots and faults is Faults.API:
+    if workload.has_snapshots and family.has_own_snapshot_controller:
         environment.start_sidecar(snapshots.CONTROLLER, [*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
 
 
-def _follow_logs(
-    cluster: Cluster, environment: DriverEnvironment, exploration: Exploration
-) -> None:
+def _follow_logs(cluster: Cluster, environment: DriverEnvironment, workload: Workload) -> None:
     """Give the first run the sidecars' whole logs, so that it reports an exit at startup."""
     sidecars = {sidecar.process.log for sidecar in environment.sidecars}
     others = {*environment.processes.logs.glob("*.log"), *cluster.processes.logs.glob("*.log")}
-    if not exploration.has_snapshots:
+    if not workload.has_snapshots:
         others.discard(cluster.processes.logs / f"{snapshots.CONTROLLER}.log")
     evidence.follow_logs(environment.directory, whole=sidecars, from_now=others - sidecars)
 

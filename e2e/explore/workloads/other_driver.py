@@ -12,14 +12,29 @@ from cluster.objects.volumes import (
     storage_class,
     volume_attachment,
 )
+from cluster.users import ATTACHER, RESIZER, SNAPSHOTTER
 from e2e.explore.run.run_record import run_record
+from e2e.explore.workloads.definition import FamilyName, workload
 from e2e.explore.workloads.objects import Objects, fresh_name
 from mockdriver.client import Call
 
 _DRIVER = "other.example.com"
 
 
-def create_objects(objects: Objects) -> None:
+@workload(
+    rpcs=["CreateVolume", "ControllerPublishVolume", "CreateSnapshot"],
+    sidecars=[ATTACHER, RESIZER, SNAPSHOTTER],
+    families=[FamilyName.STARTUP],
+)
+def second_driver(objects: Objects) -> None:
+    """Use a volume while the objects of another driver wait for their own sidecars."""
+    _create_objects(objects)
+    claim = objects.claim()
+    objects.running_pod(claim)
+    objects.ready_snapshot(claim)
+
+
+def _create_objects(objects: Objects) -> None:
     """Leave work for each of the other driver's sidecars, which do not run."""
     namespace, disk = objects.namespace, f"other-{fresh_name()}"
     class_name, bound, nfs, pending, released, content = (fresh_name() for _ in range(6))

@@ -10,11 +10,14 @@ import uuid
 from collections.abc import Mapping, Sequence
 
 from cluster.objects.kinds import CSI_NODE, POD, Json, Kind
+from cluster.users import ATTACHER
 from e2e.explore.run.run_record import current_fault, offer_faults, report_fault_reached
+from e2e.explore.workloads.definition import FamilyName, workload
 from e2e.explore.workloads.objects import Objects
 from mockdriver.client.names_of_rpcs import RpcName
 
-KIND = "unusual-response"
+_KIND = "unusual-response"
+_HEALTH_GATE = ["--feature-gates=CSIVolumeHealth=true"]
 
 _VOLUME_RPC: RpcName = "NodeGetVolumeHealth"
 _STORAGE_RPC: RpcName = "NodeGetStorageHealth"
@@ -45,10 +48,20 @@ _UNUSUAL: Mapping[str, Sequence[Json]] = {
 """The conditions of each fault. `status` defaults to the RPC's degraded status."""
 
 
-def report_conditions(objects: Objects, pod: str) -> None:
-    """Report a condition for the pod's volume, and then one for the storage of its node."""
+@workload(
+    rpcs=["NodeUnpublishVolume"],
+    sidecars=[ATTACHER],
+    real_nodes=True,
+    program_flags={"kube-apiserver": _HEALTH_GATE, "kubelet": _HEALTH_GATE},
+    kubelet_settings={"volumeStatsAggPeriod": "1s"},
+    families=[FamilyName.ERRORS, FamilyName.API],
+    custom_kinds=[_KIND],
+)
+def health(objects: Objects) -> None:
+    """Report a condition for a pod's volume, and then one for the storage of its node."""
+    pod = objects.running_pod(objects.claim())
     if not current_fault():
-        offer_faults(f"{target}:1:{KIND}" for target in _UNUSUAL)
+        offer_faults(f"{target}:1:{_KIND}" for target in _UNUSUAL)
     (node,) = objects.run.nodes.values()
     _report(objects, _VOLUME_RPC, POD, pod)
     _report(objects, _STORAGE_RPC, CSI_NODE, node)
