@@ -20,6 +20,9 @@ from cluster.run_directory import RunDirectory, parent_directory
 from cluster.sidecars import create_account
 from cluster.users import SIDECAR_RULES
 
+ENVIRONMENT_NAMES = r"mock-\d+"
+"""A pattern for the default names of driver environments."""
+
 
 class Cluster:
     """A running control plane."""

@@ -55,7 +55,7 @@ class DriverEnvironment:
         self._restarts_left = _MAX_RESTARTS
         self._api = plane.api
         self._api_access = plane.api_access
-        self._programs = programs
+        self.programs = programs
         self._driver: MockDriver | None = None
         self.kubelets = self.directory / "k"
         self.kubelets.mkdir(parents=True)
@@ -65,6 +65,8 @@ class DriverEnvironment:
         )
         self.kubeconfigs = dict(sidecar_kubeconfigs)
         """The kubeconfig that each sidecar starts with."""
+        self.sidecar_variables = {"NAMESPACE": name, "POD_NAMESPACE": name}
+        """The sidecars create their CSIStorageCapacity objects and Leases in this namespace."""
         self._attacher_socket: Path | None = None
         self.socket = self.directory / "csi.sock"
         """The controller socket that sidecars connect to."""
@@ -123,7 +125,7 @@ class DriverEnvironment:
         Otherwise, start node-info-sidecar. In that case, `proxy` makes a csi-attacher that is
         started later reach the driver through node-info-sidecar's CSI proxy.
         """
-        if self._programs.attacher is not None:
+        if self.programs.attacher is not None:
             return self.start_sidecar("csi-attacher", flags)
         if proxy:
             self._attacher_socket = self.directory / "attacher.sock"
@@ -141,14 +143,14 @@ class DriverEnvironment:
         if name == NODE_INFO_SIDECAR:
             command = [sys.executable, "-m", "mockdriver", name, *flags]
         else:
-            command = self._programs.command(name, "--v=4", *flags)
-        self.sidecars.append(Sidecar(name, command, self.processes, self.name))
+            command = self.programs.command(name, "--v=4", *flags)
+        self.sidecars.append(Sidecar(name, command, self.processes, self.sidecar_variables))
         return self.sidecars[-1]
 
     def proxy_kubelets(self, port: int) -> None:
         """Make the kubelets that start later use the API proxy on this port of loopback."""
         access = self._api_access.through(f"https://{LOOPBACK}:{port}", KUBELET)
-        self._hollow = HollowNodes(access, self._programs)
+        self._hollow = HollowNodes(access, self.programs)
         self.real.proxy_port = port
 
     def start_nodes(self, instances: Sequence[str], *, registered: bool = True) -> list[Node]:

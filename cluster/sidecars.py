@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,11 +19,10 @@ class Sidecar:
     """A sidecar that tests can stop, kill and start again."""
 
     def __init__(
-        self, name: str, command: Sequence[str], processes: Processes, namespace: str
+        self, name: str, command: Sequence[str], processes: Processes, variables: Mapping[str, str]
     ) -> None:
         self.name = name
-        # csi-provisioner creates its CSIStorageCapacity objects in this namespace.
-        self._variables = {**os.environ, "NAMESPACE": namespace}
+        self._variables = {**os.environ, **variables}
         self._command = command
         self._processes = processes
         self.start()

@@ -29,11 +29,11 @@ from mockdriver.explore import known_file
 from tools.bootstrap import ROOT
 
 
-def call(rpc="CreateVolume", code="OK", faults=(), sequence=1, **request):
+def call(rpc="CreateVolume", code="OK", actions=(), sequence=1, **request):
     return SimpleNamespace(
         rpc=rpc,
         code=code,
-        faults=faults,
+        original=SimpleNamespace(applied_faults=[SimpleNamespace(actions=actions)]),
         sequence=sequence,
         request=request,
         node_id="",
@@ -86,6 +86,9 @@ def test_object_that_alternates_between_states_is_no_progress(clock):
     [
         pytest.param(lambda now: [], id="no calls"),
         pytest.param(lambda now: [call(code="INTERNAL")] * int(now), id="retries fail"),
+        pytest.param(
+            lambda now: [call(code="ABORTED", actions=["delay"])] * int(now), id="delayed"
+        ),
         pytest.param(lambda now: [call(name="same")] * int(now + 1), id="a call is repeated"),
     ],
 )
@@ -108,7 +111,7 @@ def test_backoff_of_a_correct_component_extends_the_wait(clock):
 
 def test_step_gives_up_on_a_fault_that_fails_five_calls(clock):
     def calls():
-        return [call(code="INTERNAL", faults=["explore"])] * int(clock.now)
+        return [call(code="INTERNAL", actions=["code"])] * int(clock.now)
 
     with pytest.raises(WaitTimeout, match="the fault keeps failing calls"):
         Patience(calls).wait_until(lambda: False, "the step")

@@ -21,7 +21,7 @@ from e2e.explore.run import components, driver_relay
 from e2e.explore.run.current_run import connect, node_names
 from e2e.explore.run.driver_relay import OUTAGE_SECONDS
 from e2e.explore.run.patience import slowdown
-from e2e.explore.run.run_record import RunRecord, run_record, sidecar_names
+from e2e.explore.run.run_record import RunRecord, run_record
 from e2e.explore.workloads.definition import FamilyName, Workload
 from mockdriver.client import ControlClient
 from mockdriver.control.v1.faults_pb2 import Fault
@@ -86,7 +86,7 @@ def stop_driver(api: Api, namespace: str, record: RunRecord) -> None:
     outage = Fault(rpc="Node*", code="UNAVAILABLE", lifetime=f"{OUTAGE_SECONDS}s", optional=True)
     with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
         control.faults.CreateFault(fault=outage)
-    record.disconnected += sidecar_names()
+    record.disconnected += components.driver_clients()
     components.kill_relay(record)
     _register_again(list(node_names()), record)
 

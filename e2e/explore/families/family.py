@@ -22,7 +22,8 @@ class Family:
     min_patience_seconds = 0
     runs_per_call = 0
     """How many runs one kind of fault makes for each CSI call."""
-    has_own_snapshot_controller = False
+    is_exclusive = False
+    """Whether the faults hit a controller that the cluster's workloads share."""
 
     @property
     def options(self) -> list[str]:
@@ -49,10 +50,6 @@ class Family:
         selected = [rpc for rpc in RPCS if any(fnmatchcase(rpc, pattern) for pattern in rpcs)]
         names = {name for rpc in selected for name in components.callers(rpc)}
         return sorted(names | ({snapshots.CONTROLLER} if workload.has_snapshots else set()))
-
-    def is_exclusive(self, workload: Workload) -> bool:
-        """Return whether the faults hit a controller that the cluster's workloads share."""
-        return self.has_own_snapshot_controller and workload.has_snapshots
 
     def before_driver(self, cluster: Cluster, environment: DriverEnvironment) -> None:
         """Prepare an environment that has no driver, nodes or sidecars yet."""

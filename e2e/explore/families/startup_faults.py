@@ -20,7 +20,6 @@ from e2e.explore.run.run_record import (
     offer_faults,
     report_fault_reached,
     run_record,
-    sidecar_names,
 )
 from e2e.explore.workloads.definition import FamilyName, Workload
 from mockdriver.client import ControlError
@@ -45,7 +44,7 @@ class StartupFaults(Family):
 
 def begin(run: CurrentRun) -> None:
     """Apply the current run's fault if it is one of these, and restart its component."""
-    names = {KUBELET, *sidecar_names()}
+    names = {KUBELET, *components.driver_clients()}
     if not current_fault():
         offered = sorted(names & set(faulted_components()))
         offer_faults(f"{name}/start:1:{kind}" for name in offered for kind in KINDS)
@@ -60,7 +59,7 @@ def begin(run: CurrentRun) -> None:
         else:
             components.kill(name, sidecars[name], record)
         if kind == "unavailable-driver":
-            record.disconnected += sidecars
+            record.disconnected += components.driver_clients()
     report_fault_reached()
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import psutil
 
+from cluster import snapshots
 from cluster.exits import Exit, exits_in
 from cluster.processes import command_lines
 from cluster.users import KUBELET, NODE_INFO_SIDECAR
@@ -46,9 +47,14 @@ def sidecars() -> dict[str, psutil.Process]:
     found = {}
     for process, command in command_lines():
         flags = dict(word.split("=", 1) for word in command if "=" in word)
-        if flags.get("--csi-address", "").startswith(f"{environment_directory()}/"):
+        if flags.get("--kubeconfig", "").rpartition("/")[0] == str(environment_directory()):
             found[Path(flags["--kubeconfig"]).stem] = process
     return found
+
+
+def driver_clients() -> list[str]:
+    """Return the names of the sidecars that connect to the driver."""
+    return [name for name in sidecar_names() if name != snapshots.CONTROLLER]
 
 
 def restarted_sidecars() -> dict[str, psutil.Process]:

@@ -99,4 +99,9 @@ def _subject(call: Call) -> Hashable:
 
 
 def _injected_errors(calls: Sequence[Call]) -> int:
-    return sum(bool(call.faults) and call.code not in ("OK", "RUNNING") for call in calls)
+    """Count the calls that a fault has failed. A delayed call that fails by itself is not one."""
+    return sum(
+        any({"code", "no_answer"} & set(fault.actions) for fault in call.original.applied_faults)
+        for call in calls
+        if call.code not in ("OK", "RUNNING")
+    )

@@ -14,7 +14,7 @@ DIRECTORY_VARIABLE = "MOCKDRIVER_E2E_DIRECTORY"
 """Names the directory of the workload's driver environment."""
 
 SIDECARS_VARIABLE = "MOCKDRIVER_E2E_SIDECARS"
-"""Lists the sidecars that connect to the driver, separated by commas."""
+"""Lists the sidecars, including snapshot-controller, separated by commas."""
 
 COMPONENTS_VARIABLE = "MOCKDRIVER_E2E_COMPONENTS"
 """Lists the components that get API and startup faults, separated by commas."""
@@ -39,6 +39,8 @@ class RunRecord:
     """The name of each component that was killed on purpose."""
     disconnected: list[str] = field(default_factory=list)
     """The components whose driver was taken away on purpose. They may exit, but must recover."""
+    needs_restart: bool = False
+    """Whether the fault has left a state in the sidecars that would affect the next run."""
     unregistered: dict[str, int] = field(default_factory=dict)
     """For each instance whose plugin an action removed, the last CSI call before that."""
     foreign_ids: list[str] = field(default_factory=list)

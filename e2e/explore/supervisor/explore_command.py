@@ -9,7 +9,6 @@ import sys
 from collections.abc import Sequence
 from types import ModuleType
 
-from cluster import snapshots
 from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
 from e2e.explore import run_workload
@@ -47,7 +46,7 @@ def explore_command(
         "KUBECONFIG": cluster.kubeconfig,
         DIRECTORY_VARIABLE: environment.directory,
         NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
-        SIDECARS_VARIABLE: ",".join(sidecars - {snapshots.CONTROLLER}),
+        SIDECARS_VARIABLE: ",".join(sidecars),
         COMPONENTS_VARIABLE: ",".join(family.faulted_components(workload, rpcs)),
         PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or patience,
     }

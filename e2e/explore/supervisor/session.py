@@ -17,13 +17,13 @@ from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
 from cluster.processes import STOP_SECONDS, UnexpectedExit
 from cluster.programs import Programs
+from cluster.snapshots import create_snapshot_crds
 from cluster.waiting import WaitTimeout
 from e2e.explore.families.family import Family
 from e2e.explore.nomad.launcher import CANNOT_EXPLORE
 from e2e.explore.supervisor.explore_command import explore_command
 from e2e.explore.supervisor.setup import (
     prepare,
-    prepare_snapshots,
     restart_components,
 )
 from e2e.explore.workloads.catalog import WORKLOADS
@@ -76,7 +76,7 @@ class Session:
     def explore(self, names: Sequence[str]) -> Mapping[str, int]:
         """Print each workload's report in order, and return the exit codes by title."""
         if any(WORKLOADS[name].has_snapshots for name in names):
-            prepare_snapshots(self._cluster, self._family)
+            create_snapshot_crds(self._cluster.api)
         with ThreadPoolExecutor(len(names)) as pool:
             try:
                 results = {name: pool.submit(self._explore_in_turn, name) for name in names}
@@ -101,7 +101,7 @@ class Session:
 
     def _explore_in_turn(self, name: str) -> int:
         """Wait for a turn. Workloads that inject faults into a shared controller run one by one."""
-        is_exclusive = self._family.is_exclusive(WORKLOADS[name])
+        is_exclusive = self._family.is_exclusive
         with self._shared_controller if is_exclusive else self._limits.running:
             return CANNOT_EXPLORE if self._limits.stop.is_set() else self._explore(name)
 
@@ -112,7 +112,7 @@ class Session:
         self._report(name).write_bytes(b"")
         programs = workload_programs(self._cluster, name)
         try:
-            with self._cluster.driver_environment(name, programs=programs) as environment:
+            with self._cluster.driver_environment(programs=programs) as environment:
                 try:
                     return self._prepare_and_explore(name, environment)
                 finally:

@@ -18,9 +18,9 @@ from e2e.explore import run_workload
 from e2e.explore.families import actions
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.families.family import Family
-from e2e.explore.run import driver_relay, evidence, fork_server
+from e2e.explore.run import api_proxy, driver_relay, evidence, fork_server
 from e2e.explore.run.current_run import RESIDENT
-from e2e.explore.verdicts import settling
+from e2e.explore.verdicts import settling, sidecar_checks
 from e2e.explore.workloads.catalog import WORKLOADS
 from e2e.explore.workloads.definition import Workload
 
@@ -36,30 +36,19 @@ _SWEEP_FLAG = "--snapshot-orphan-sweep-interval=5s"
 _SCENARIO = Path(__file__).parent.parent / "workloads" / "scenario.yaml"
 
 
-def prepare_snapshots(cluster: Cluster, family: Family) -> None:
-    """Install the snapshot CRDs, and the snapshot-controller that all workloads share.
-
-    An API fault in a shared controller would disturb the other workloads. With those faults, each
-    workload starts its own instead, so only one workload with snapshots can run at a time.
-    """
-    if family.has_own_snapshot_controller:
-        snapshots.create_snapshot_crds(cluster.api)
-    else:
-        cluster.start_snapshot_controller([*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
-
-
 def prepare(
     cluster: Cluster, environment: DriverEnvironment, name: str, family: Family = ERRORS
 ) -> None:
     """Start the driver, nodes and sidecars that the workload `name` needs, and create its classes.
 
-    A workload with snapshots needs `prepare_snapshots` first.
+    A workload with snapshots needs the snapshot CRDs first.
     """
     workload = WORKLOADS[name]
     modules = [module.__name__ for module in (run_workload, actions, settling)]
     server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(environment)), *modules]
     environment.processes.start("fork-server", server)
     _create_classes(environment, workload)
+    api_proxy.start(cluster, environment)
     family.before_driver(cluster, environment)
     if workload.real_nodes:
         environment.real.kubelet_settings = workload.kubelet_settings
@@ -106,6 +95,7 @@ def _create_classes(environment: DriverEnvironment, workload: Workload) -> None:
 def _start_sidecars(
     cluster: Cluster, environment: DriverEnvironment, workload: Workload, family: Family
 ) -> None:
+    environment.sidecar_variables[sidecar_checks.DETECTOR_VARIABLE] = "true"
     flags = [*_RETRY_FLAGS, *family.sidecar_flags]
     if environment.gate:
         environment.start_node_info(flags)
@@ -116,7 +106,9 @@ def _start_sidecars(
     environment.start_sidecar("csi-provisioner", [*flags, *sweep])
     for sidecar in workload.sidecars:
         environment.start_sidecar(sidecar, flags)
-    if workload.has_snapshots and family.has_own_snapshot_controller:
+    if workload.has_snapshots:
+        if not workload.checks_controller_cache:
+            del environment.sidecar_variables[sidecar_checks.DETECTOR_VARIABLE]
         environment.start_sidecar(snapshots.CONTROLLER, [*_RETRY_FLAGS, *_RATE_LIMIT_FLAGS])
 
 
@@ -124,8 +116,6 @@ def _follow_logs(cluster: Cluster, environment: DriverEnvironment, workload: Wor
     """Give the first run the sidecars' whole logs, so that it reports an exit at startup."""
     sidecars = {sidecar.process.log for sidecar in environment.sidecars}
     others = {*environment.processes.logs.glob("*.log"), *cluster.processes.logs.glob("*.log")}
-    if not workload.has_snapshots:
-        others.discard(cluster.processes.logs / f"{snapshots.CONTROLLER}.log")
     evidence.follow_logs(environment.directory, whole=sidecars, from_now=others - sidecars)
 
 

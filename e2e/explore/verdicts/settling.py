@@ -10,8 +10,9 @@ from __future__ import annotations
 import argparse
 import time
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 
 import psutil
 
@@ -19,11 +20,11 @@ from cluster.objects.kinds import KINDS, NODE, Json
 from cluster.users import NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.families import api_faults, startup_faults
-from e2e.explore.run import components, evidence
+from e2e.explore.run import api_proxy, components, evidence
 from e2e.explore.run.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.run.patience import slowdown
-from e2e.explore.run.run_record import report_problem, run_record
-from e2e.explore.verdicts import agreement
+from e2e.explore.run.run_record import report_problem, run_record, sidecar_names
+from e2e.explore.verdicts import agreement, sidecar_checks
 from e2e.explore.workloads import other_driver
 
 _RETRY_SECONDS = 3.0
@@ -32,9 +33,12 @@ _RETRY_SECONDS = 3.0
 
 def settle(run: CurrentRun) -> None:
     """Wait for the run's cleanup, report its problems, and save its evidence."""
-    api_faults.end()
+    requests = Counter(api_faults.end(run))
     startup_faults.end(run)
     is_clean = _wait_for_cleanup(run)
+    time.sleep(sidecar_checks.DETECTOR_SECONDS)
+    requests.update(api_proxy.observed()["requests"])
+    is_spinning = _report_spinning(run, requests)
     for subject, description in dict(agreement.changed_topologies(run.calls())).items():
         report_problem(f"mismatch/{subject}", description)
     _report_foreign_call(run)
@@ -45,12 +49,27 @@ def settle(run: CurrentRun) -> None:
     evidence.save_events(run, stuck)
     with run_record() as record:
         # A sidecar notices a lost connection only at its next call, which may be in the next run.
-        may_exit = bool(record.disconnected)
-    if may_exit or not is_clean:
+        needs_restart = record.needs_restart or bool(record.disconnected)
+    if needs_restart or is_spinning or not is_clean:
         _discard_pending_work(run)
     for instance in run.nodes:
         _restore_node(run, instance)
     _report_from_logs()
+
+
+def _report_spinning(run: CurrentRun, requests: Mapping[str, int]) -> bool:
+    """Report the sidecars that spin, and return whether there are any."""
+    logs = {
+        path.stem: log for path, log in evidence.run_logs().items() if path.stem in sidecar_names()
+    }
+    duration = datetime.now(UTC) - datetime.fromisoformat(f"{run.started}Z")
+    found = dict(sidecar_checks.repetitions(logs, requests, run.calls(), duration.total_seconds()))
+    for name, process in components.sidecars().items():
+        if name not in found and sidecar_checks.never_pauses(process):
+            found[name] = "it keeps using the CPU, although it has no work"
+    for name, description in found.items():
+        report_problem(f"spinning/{name}", description)
+    return bool(found)
 
 
 def _report_foreign_call(run: CurrentRun) -> None:
@@ -155,15 +174,21 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
 
 
 def _report_from_logs() -> None:
-    """Save the run's logs, and report the exits and data races in them."""
+    """Save the run's logs, and report the exits, modified caches and data races in them."""
     with run_record() as record:
         killed = Counter(record.killed)
     wait_until(lambda: killed <= _logged_exits(), "the killed components have exited")
     logs = evidence.run_logs()
     evidence.save_logs(logs)
+    mutated = sidecar_checks.mutated_caches(logs)
+    for name, kind in mutated.items():
+        report_problem(
+            f"mutated-cache/{name}/{kind}", f"{name} modified a cached {kind}; see its log"
+        )
     # The number of exits in a crash loop depends on timing, so report each component once.
     for name, code in dict(components.unexpected(components.exits(logs), record)).items():
-        report_problem(f"exited/{name}", f"{name} exited with {code}, and was restarted")
+        if name not in mutated:
+            report_problem(f"exited/{name}", f"{name} exited with {code}, and was restarted")
     for name in sorted(components.with_data_races(logs)):
         report_problem(f"data-race/{name}", f"the log of {name} has a report of the race detector")
 

@@ -78,6 +78,11 @@ class Workload(NamedTuple):
     """Whether it also runs without --everything."""
     custom_kinds: Sequence[str] = ()
     """The kinds of fault that the steps inject themselves. They belong to the family of errors."""
+    checks_controller_cache: bool = False
+    """Whether snapshot-controller runs with the cache mutation detector, as all other sidecars do.
+
+    The pinned version fails that check at every deletion. Its restart would hide other bugs.
+    """
     has_resident_volume: bool = False
     """Whether the node has an attached CSI volume in all runs, which must not lower its limit."""
 

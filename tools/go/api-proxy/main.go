@@ -5,8 +5,8 @@
 //
 //	POST /run?fault=TARGET:POSITION:KIND
 //
-// That request starts a run, and returns what the previous run observed. e2e/explore/families/api_faults.py
-// describes the faults.
+// That request starts a run, and returns what the previous run observed. GET /run returns what the
+// current one has observed. e2e/explore/families/api_faults.py describes the faults.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -28,6 +29,9 @@ func main() {
 	key := flag.String("key", "", "the key of that certificate")
 	tokenFile := flag.String("token-file", "", "a token that may annotate any object, to cause conflicts")
 	control := flag.String("control", "", "the Unix socket to create for control requests")
+	sidecars := flag.String("sidecars", "", "the components that see no other environment's objects, separated by commas")
+	environment := flag.String("environment", "", "the name of their environment")
+	environments := flag.String("environments", "", "a regular expression for the name of any environment")
 	flag.Parse()
 
 	upstream := must(url.Parse(*server))
@@ -43,6 +47,7 @@ func main() {
 	}
 	token := strings.TrimSpace(string(must(os.ReadFile(*tokenFile))))
 	proxy := newProxy(upstream, transport, token)
+	proxy.scope = scope{strings.Split(*sidecars, ","), *environment, regexp.MustCompile(*environments)}
 
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	controls := http.NewServeMux()
@@ -51,6 +56,9 @@ func main() {
 	})
 	controls.HandleFunc("POST /run", func(w http.ResponseWriter, r *http.Request) {
 		respond(w, proxy.runs.start(r.URL.Query().Get("fault")))
+	})
+	controls.HandleFunc("GET /run", func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, proxy.runs.current())
 	})
 	go func() { log.Fatal(http.Serve(must(net.Listen("unix", *control)), controls)) }()
 	log.Fatal(http.ServeTLS(listener, proxy, *certificate, *key))

@@ -15,6 +15,7 @@ import (
 // The kinds of fault.
 const (
 	delayedWatch     = "delayed-watch"
+	missedDeletion   = "missed-deletion"
 	failedWrite      = "failed-write"
 	lostWrite        = "lost-write"
 	conflictingWrite = "conflicting-write"
@@ -24,6 +25,7 @@ const (
 type proxy struct {
 	http.Handler
 	runs      runs
+	scope     scope
 	upstream  *url.URL
 	transport http.RoundTripper
 	token     string
@@ -47,14 +49,24 @@ func (p *proxy) RoundTrip(original *http.Request) (*http.Response, error) {
 	r.URL.Path, r.URL.RawPath = "/"+path, ""
 	parsed := parse(r)
 	target := component + "/" + parsed.verb + "/" + parsed.resource
+	if parsed.resource == "" {
+		return p.transport.RoundTrip(r)
+	}
+	p.runs.request(component + " " + r.Method + " " + r.URL.Path)
 	if parsed.verb != "" && parsed.verb != "watch" {
 		return p.write(r, parsed, target)
 	}
+	acceptJSON(r.Header)
 	response, err := p.transport.RoundTrip(r)
-	if err == nil && parsed.verb == "watch" {
-		response.Body = delay(response.Body, func() bool { return p.runs.watchEvent(target) })
+	if err != nil || response.StatusCode != http.StatusOK {
+		return response, err
 	}
-	return response, err
+	if parsed.verb == "watch" {
+		response.Body, response.ContentLength = p.watch(response.Body, component, target), -1
+		response.Header.Del("Content-Length")
+		return response, nil
+	}
+	return response, p.scope.filterList(component, response)
 }
 
 func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Response, error) {
@@ -64,7 +76,7 @@ func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Res
 	} else if canConflict {
 		kinds = append(kinds, conflictingWrite)
 	}
-	kind := p.runs.write(target, kinds)
+	kind := p.runs.offer(target, kinds)
 	if kind != "" {
 		log.Printf("%s: %s %s", kind, target, parsed.object)
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"log"
+	"maps"
+	"strings"
 	"sync"
 )
 
@@ -12,6 +14,10 @@ type observed struct {
 	Faults []string `json:"faults"`
 	// Reached is whether the run's own fault took effect.
 	Reached bool `json:"reached"`
+	// Requests counts the requests by component, method and path.
+	Requests map[string]int `json:"requests"`
+	// Expired is whether the fault has ended a watch that the component has not started again.
+	Expired bool `json:"expired"`
 }
 
 // runs holds the fault of the current run, and counts the run's requests.
@@ -27,12 +33,27 @@ func (r *runs) start(fault string) observed {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	previous := r.observed
-	r.fault, r.counts, r.observed = fault, map[string]int{}, observed{Faults: []string{}}
+	r.fault, r.counts, r.observed = fault, map[string]int{}, observed{Faults: []string{}, Requests: map[string]int{}}
 	return previous
 }
 
-// write counts a write, and returns which of the kinds to inject into it, or "".
-func (r *runs) write(target string, kinds []string) string {
+// current returns what the run has observed so far.
+func (r *runs) current() observed {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	result := r.observed
+	result.Requests = maps.Clone(result.Requests)
+	return result
+}
+
+func (r *runs) request(name string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.observed.Requests[name]++
+}
+
+// offer counts a write or a deletion, and returns which of the kinds to inject into it, or "".
+func (r *runs) offer(target string, kinds []string) string {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	r.counts[target]++
@@ -47,12 +68,12 @@ func (r *runs) write(target string, kinds []string) string {
 	return selected
 }
 
-// watchEvent notes that a watch has data, and returns whether to delay it.
+// watchEvent notes that a watch has an event, and returns whether to delay it.
 func (r *runs) watchEvent(target string) bool {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	name := target + ":1:" + delayedWatch
-	if r.counts[target]++; r.counts[target] == 1 {
+	if r.counts[name]++; r.counts[name] == 1 {
 		r.observed.Faults = append(r.observed.Faults, name)
 	}
 	if name == r.fault {
@@ -60,6 +81,26 @@ func (r *runs) watchEvent(target string) bool {
 		r.observed.Reached = true
 	}
 	return name == r.fault
+}
+
+// deletion notes that a watch reports a deletion, and returns whether to end the watch instead.
+func (r *runs) deletion(target string) bool {
+	if r.offer(target, []string{missedDeletion}) == "" {
+		return false
+	}
+	log.Printf("%s: %s", missedDeletion, target)
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.observed.Reached, r.observed.Expired = true, true
+	return true
+}
+
+func (r *runs) watchStarted(target string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if strings.HasPrefix(r.fault, target+":") {
+		r.observed.Expired = false
+	}
 }
 
 func (r *runs) markReached() {
