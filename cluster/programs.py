@@ -10,10 +10,10 @@ import os
 import re
 import subprocess
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from cluster.builds.kubernetes_programs import BINARIES, sidecar_names
+from cluster.builds.kubernetes_programs import BINARIES, programs, sidecar_names
 from cluster.builds.kubernetes_release import Release
 
 PROGRAMS_VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
@@ -61,7 +61,7 @@ class Programs:
     def from_environment(cls) -> Programs:
         """Read the settings from environment variables. The pinned binaries are searched last."""
         paths = os.environ.get(PROGRAMS_VARIABLE, "").split(os.pathsep)
-        directories = [Path(name).resolve() for name in paths if name]
+        directories = [_own_directory(name) for name in paths if name]
         release = None
         if kubernetes := os.environ.get(KUBERNETES_VARIABLE):
             release = Release.parse(kubernetes)
@@ -70,7 +70,7 @@ class Programs:
         if gate not in ("on", "off"):
             raise SystemExit(f"GATE is {gate!r}; it must be on or off")
         attacher = os.environ.get(ATTACHER_VARIABLE)
-        if attacher and not (Path(attacher).is_file() and os.access(attacher, os.X_OK)):
+        if attacher and not _is_executable(Path(attacher)):
             raise SystemExit(f"ATTACHER is {attacher!r}; it must be the path of an executable")
         return cls(
             (*directories, BINARIES),
@@ -78,6 +78,26 @@ class Programs:
             attacher=Path(attacher).resolve() if attacher else None,
             release=release,
         )
+
+    @property
+    def own_directories(self) -> list[Path]:
+        """The directories of PROGRAMS."""
+        defaults = (BINARIES, self.release and self.release.directory)
+        return [directory for directory in self.directories if directory not in defaults]
+
+    def own_names(self) -> list[str]:
+        """Return the names of the binaries that PROGRAMS and ATTACHER supply."""
+        return [
+            name
+            for name in _names()
+            if (name == "csi-attacher" and self.attacher)
+            or any(_is_executable(directory / name) for directory in self.own_directories)
+        ]
+
+    def pinned(self) -> Programs:
+        """Return these settings without the user's binaries and flags."""
+        directories = [each for each in self.directories if each not in self.own_directories]
+        return replace(self, directories=tuple(directories), attacher=None)
 
     def command(self, name: str, *flags: str) -> list[str]:
         """Return the command line of a program. Raises ProgramNotFound if the binary is missing."""
@@ -99,7 +119,7 @@ class Programs:
             directories.remove(BINARIES)  # never mix two versions of Kubernetes
             advice = f"KUBERNETES is {self.release.setting!r}, so the pinned build is not used"
         for directory in directories:
-            if os.access(directory / name, os.X_OK):
+            if _is_executable(directory / name):
                 return directory / name
         raise ProgramNotFound(f"no program {name} in {', '.join(map(str, directories))}; {advice}")
 
@@ -108,3 +128,26 @@ class Programs:
         texts = [file.read_text(encoding="utf-8") for file in files if file.is_file()]
         lines = [line.strip() for text in texts for line in text.splitlines() if line.strip()]
         return [*self.flags.get(name, ()), *lines]
+
+
+def _names() -> list[str]:
+    return sorted(program.name for program in programs())
+
+
+def _is_executable(path: Path) -> bool:
+    return path.is_file() and os.access(path, os.X_OK)
+
+
+def _own_directory(setting: str) -> Path:
+    """Return a directory of PROGRAMS. Raises SystemExit if it would be ignored, even in part."""
+    directory, names = Path(setting).expanduser().resolve(), _names()
+    files = [directory / name for name in names if (directory / name).is_file()]
+    for file in files:
+        if not _is_executable(file):
+            raise SystemExit(f"PROGRAMS has {setting!r}, but {file} is not executable")
+    if not files and not any((directory / f"{name}.flags").is_file() for name in names):
+        raise SystemExit(
+            f"PROGRAMS has {setting!r}, which supplies no program; it must be a directory with "
+            f"NAME or NAME.flags, where NAME is one of {', '.join(names)}"
+        )
+    return directory

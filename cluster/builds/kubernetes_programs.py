@@ -284,11 +284,24 @@ def _select_programs(names: list[str], build: Build) -> list[KubernetesProgram]:
         raise SystemExit(
             f"kubernetes_programs: unknown name {unknown[0]!r}; known: {', '.join(sorted(known))}"
         )
-    if names:
-        return [known[name] for name in names]
-    if build.forks:
-        return [program for program in known.values() if program.module in build.forks]
-    return list(known.values())
+    selected = [known[name] for name in names]
+    if not build.forks:
+        return selected or list(known.values())
+    selected = selected or [program for program in known.values() if program.module in build.forks]
+    if not any(_uses_fork(program, build.forks) for program in selected):
+        modules = sorted({program.module for program in known.values()})
+        raise SystemExit(
+            f"kubernetes_programs: no selected program uses {', '.join(build.forks.directories)}. "
+            "For a library, also name a program that imports it, such as csi-provisioner. The "
+            f"modules with programs are {', '.join(modules)}"
+        )
+    return selected
+
+
+def _uses_fork(program: KubernetesProgram, replaced: Forks) -> bool:
+    """Return whether a fork replaces the program's module, or a library in its go.mod."""
+    libraries = set(replaced.directories) - {each.module for each in programs()}
+    return program.module in replaced or not libraries.isdisjoint(program.pinned_by.text.split())
 
 
 def main(arguments: list[str]) -> None:
