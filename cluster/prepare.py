@@ -72,12 +72,6 @@ def cluster_parts(programs: Programs, *, hollow: bool = False, empty: bool = Fal
     return Parts.HOLLOW_NODES
 
 
-def prepare_explore(programs: Programs, *, real_nodes: bool) -> None:
-    """Prepare only what `make explore` uses. Its driver and sidecars need no image."""
-    needs_real_nodes = real_nodes or programs.release is not None
-    prepare(programs, Parts.HOLLOW_NODES | (Parts.REAL_NODES if needs_real_nodes else Parts(0)))
-
-
 def prepare(programs: Programs, parts: Parts, *, tools: Sequence[str] = ()) -> None:
     """Prepare these parts, and the `tools` of tools/go. Raises SystemExit on an error."""
     if Parts.STORAGE_SUITE in parts and programs.release is not None:

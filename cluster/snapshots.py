@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
+from pathlib import Path
 
 import yaml
 
@@ -18,13 +20,20 @@ _CRD_MODULE = "github.com/kubernetes-csi/external-snapshotter/client/v8"
 """The Go module that contains the CRD manifests."""
 
 
-def create_snapshot_crds(api: Api) -> None:
+def crd_files(module: Path) -> list[Path]:
+    return sorted((module / "config" / "crd").glob("*storage.k8s.io_*"))
+
+
+def create_snapshot_crds(api: Api, crds: Sequence[Json] = ()) -> None:
     """Create the CRDs for snapshots, group snapshots and their classes, and wait for them.
 
     Call this before starting csi-provisioner, which looks for the CRDs only at startup.
+    `crds` replaces the pinned manifests.
     """
-    files = sorted((SIDECARS.source_of(_CRD_MODULE) / "config" / "crd").glob("*storage.k8s.io_*"))
-    for crd in [api.create(yaml.safe_load(file.read_bytes())) for file in files]:
+    crds = crds or [
+        yaml.safe_load(file.read_bytes()) for file in crd_files(SIDECARS.source_of(_CRD_MODULE))
+    ]
+    for crd in [api.create(manifest) for manifest in crds]:
         name = crd["metadata"]["name"]
         wait_until(partial(_is_served, api, name), f"{name} are served")
 

@@ -89,7 +89,7 @@ class ApiAccess:
         return path
 
 
-def _rule(group: str, resources: str, verbs: str = "get list watch") -> Json:
+def rule(group: str, resources: str, verbs: str = "get list watch") -> Json:
     return {"apiGroups": [group], "resources": resources.split(), "verbs": verbs.split()}
 
 
@@ -101,48 +101,48 @@ SIDECAR_RULES: dict[str, list[Json]] = {
     NODE_INFO_SIDECAR: yaml.safe_load(_NODE_INFO_ROLE.read_bytes())["rules"],
     # KEP-6011 leaves the verbs and the Events API open, so this role allows every choice.
     "csi-attacher": [
-        _rule("", "nodes persistentvolumes", "get list watch update patch"),
-        _rule("storage.k8s.io", "csinodes volumeattachments", "get list watch update patch"),
-        _rule("storage.k8s.io", "volumeattachments/status", "update patch"),
-        _rule("storage.k8s.io", "csidrivers"),
-        _rule("", "nodes/status", "patch"),  # The kubelet's own code patches labels through this.
-        _rule("", "events", "get list watch create update patch"),
-        _rule("events.k8s.io", "events", "get list watch create update patch"),
+        rule("", "nodes persistentvolumes", "get list watch update patch"),
+        rule("storage.k8s.io", "csinodes volumeattachments", "get list watch update patch"),
+        rule("storage.k8s.io", "volumeattachments/status", "update patch"),
+        rule("storage.k8s.io", "csidrivers"),
+        rule("", "nodes/status", "patch"),  # The kubelet's own code patches labels through this.
+        rule("", "events", "get list watch create update patch"),
+        rule("events.k8s.io", "events", "get list watch create update patch"),
     ],
     "csi-provisioner": [
-        _rule("", "persistentvolumes", "get list watch create patch delete"),
-        _rule("", "persistentvolumeclaims", "get list watch update"),
-        _rule("", "nodes"),
-        _rule("", "events", "list watch create update patch"),
-        _rule("storage.k8s.io", "storageclasses csinodes volumeattachments"),
-        _rule("storage.k8s.io", "volumeattributesclasses", "get"),
-        _rule(_SNAPSHOTS, "volumesnapshots", "get list watch update"),
-        _rule(_SNAPSHOTS, "volumesnapshotcontents", "get list"),
+        rule("", "persistentvolumes", "get list watch create patch delete"),
+        rule("", "persistentvolumeclaims", "get list watch update"),
+        rule("", "nodes"),
+        rule("", "events", "list watch create update patch"),
+        rule("storage.k8s.io", "storageclasses csinodes volumeattachments"),
+        rule("storage.k8s.io", "volumeattributesclasses", "get"),
+        rule(_SNAPSHOTS, "volumesnapshots", "get list watch update"),
+        rule(_SNAPSHOTS, "volumesnapshotcontents", "get list"),
         # The provisioner needs these rules for --enable-capacity.
-        _rule("storage.k8s.io", "csistoragecapacities", _ALL),
+        rule("storage.k8s.io", "csistoragecapacities", _ALL),
     ],
     "csi-resizer": [
-        _rule("", "persistentvolumes", "get list watch patch"),
-        _rule("", "persistentvolumeclaims pods"),
-        _rule("", "persistentvolumeclaims/status", "patch"),
-        _rule("", "events", "list watch create update patch"),
-        _rule("storage.k8s.io", "volumeattributesclasses"),
+        rule("", "persistentvolumes", "get list watch patch"),
+        rule("", "persistentvolumeclaims pods"),
+        rule("", "persistentvolumeclaims/status", "patch"),
+        rule("", "events", "list watch create update patch"),
+        rule("storage.k8s.io", "volumeattributesclasses"),
     ],
     "csi-snapshotter": [
         *next(yaml.safe_load_all(_SNAPSHOTTER_RBAC.read_bytes()))["rules"],
-        _rule("", "events", "create patch"),  # In the manifests, the base role grants this.
+        rule("", "events", "create patch"),  # In the manifests, the base role grants this.
     ],
     # A single snapshot controller serves all drivers.
     "snapshot-controller": [
-        _rule("", "persistentvolumes"),
-        _rule("", "persistentvolumeclaims", "get list watch update"),
-        _rule("", "events", "list watch create update patch"),
-        _rule(_SNAPSHOTS, "volumesnapshotclasses"),
-        _rule(_SNAPSHOTS, "volumesnapshots volumesnapshotcontents", _ALL),
-        _rule(_SNAPSHOTS, "volumesnapshots/status volumesnapshotcontents/status", "update patch"),
-        _rule(_GROUPS, "volumegroupsnapshotclasses"),
-        _rule(_GROUPS, "volumegroupsnapshots volumegroupsnapshotcontents", _ALL),
-        _rule(
+        rule("", "persistentvolumes"),
+        rule("", "persistentvolumeclaims", "get list watch update"),
+        rule("", "events", "list watch create update patch"),
+        rule(_SNAPSHOTS, "volumesnapshotclasses"),
+        rule(_SNAPSHOTS, "volumesnapshots volumesnapshotcontents", _ALL),
+        rule(_SNAPSHOTS, "volumesnapshots/status volumesnapshotcontents/status", "update patch"),
+        rule(_GROUPS, "volumegroupsnapshotclasses"),
+        rule(_GROUPS, "volumegroupsnapshots volumegroupsnapshotcontents", _ALL),
+        rule(
             _GROUPS,
             "volumegroupsnapshots/status volumegroupsnapshotcontents/status",
             "update patch",
@@ -155,11 +155,11 @@ SIDECAR_RULES: dict[str, list[Json]] = {
 def without_verbs(rules: list[Json], resource: str, *verbs: str) -> list[Json]:
     """Return rules that do not allow these verbs on a resource or its subresources."""
     remaining = []
-    for rule in rules:
-        for name in rule["resources"]:
+    for each in rules:
+        for name in each["resources"]:
             denied = verbs if name.partition("/")[0] == resource else ()
-            if allowed := [verb for verb in rule["verbs"] if verb not in denied]:
-                remaining.append(rule | {"resources": [name], "verbs": allowed})
+            if allowed := [verb for verb in each["verbs"] if verb not in denied]:
+                remaining.append(each | {"resources": [name], "verbs": allowed})
     return remaining
 
 

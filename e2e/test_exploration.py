@@ -7,11 +7,14 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import threading
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from subprocess import PIPE
 
+import psutil
 import pytest
 
 from cluster.cluster import Cluster
@@ -24,7 +27,9 @@ from e2e.explore.run.patience import PATIENCE_VARIABLE
 from e2e.explore.supervisor.explore_command import explore_command
 from e2e.explore.supervisor.reproduction import reproduce_option
 from e2e.explore.supervisor.session import supervise
-from e2e.explore.supervisor.setup import prepare
+from e2e.explore.supervisor.setup import prepare, start_fork_server
+from e2e.explore.verdicts import sidecar_checks
+from e2e.explore.workloads.catalog import WORKLOADS
 from e2e.explore.workloads.definition import FamilyName
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from tools.bootstrap import ROOT
@@ -39,6 +44,11 @@ vary, because csi-provisioner sometimes repeats a call that succeeded.
 Explore = Callable[..., tuple[int, str]]
 
 
+@pytest.fixture(scope="session", autouse=True)
+def fork_server(cluster):
+    start_fork_server(cluster)
+
+
 @pytest.fixture
 def explore(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -> Explore:
     return explorer(cluster, environment, tmp_path)
@@ -51,10 +61,14 @@ def explorer(cluster: Cluster, environment: DriverEnvironment, tmp_path: Path) -
     """
 
     def run(name, *options, faults=FamilyName.ERRORS, before=lambda: None):
-        prepare(cluster, environment, name, FAMILIES[faults])
+        prepare(cluster, environment, WORKLOADS[name], FAMILIES[faults])
         before()
         command = explore_command(
-            cluster, environment, name, [*options, f"--findings={tmp_path}"], FAMILIES[faults]
+            cluster,
+            environment,
+            WORKLOADS[name],
+            [*options, f"--findings={tmp_path}"],
+            FAMILIES[faults],
         )
         with (tmp_path / "report").open("wb") as report:
             process = subprocess.Popen(command, stdout=report)
@@ -287,3 +301,15 @@ def test_reproduce_command_passes_its_options_through_make_unchanged(
 
     expected = ["60", "clone", "--actions", "--", check, "--repeat=3", "--only=CreateVolume:2:lost"]
     assert output.splitlines() == expected
+
+
+@pytest.mark.parametrize(("code", "spins"), [("while True: pass", True), ("input()", False)])
+def test_silent_loop_is_noticed(monkeypatch, code, spins):
+    monkeypatch.setattr(sidecar_checks, "_MAX_CPU_SECONDS", 0.2)
+    command = [sys.executable, "-uc", f"print()\n{code}"]
+    with psutil.Popen(command, stdin=PIPE, stdout=PIPE) as process:
+        try:
+            process.stdout.readline()
+            assert sidecar_checks.never_pauses(process) == spins
+        finally:
+            process.kill()

@@ -45,6 +45,7 @@ NODE = Kind("Node", "v1", "nodes")
 POD = Kind("Pod", "v1", "pods", namespaced=True)
 EVENT = Kind("Event", "v1", "events", namespaced=True)
 SERVICE_ACCOUNT = Kind("ServiceAccount", "v1", "serviceaccounts", namespaced=True)
+SECRET = Kind("Secret", "v1", "secrets", namespaced=True)
 SERVICE = Kind("Service", "v1", "services", namespaced=True)
 ENDPOINT_SLICE = Kind("EndpointSlice", "discovery.k8s.io/v1", "endpointslices", namespaced=True)
 REPLICA_SET = Kind("ReplicaSet", "apps/v1", "replicasets", namespaced=True)
@@ -69,7 +70,7 @@ GROUP_CONTENT = Kind("VolumeGroupSnapshotContent", _GROUPS, "volumegroupsnapshot
 KINDS = {
     kind.name: kind
     for kind in (
-        *(NAMESPACE, NODE, POD, EVENT, VOLUME, CLAIM),
+        *(NAMESPACE, NODE, POD, EVENT, SECRET, VOLUME, CLAIM),
         *(STORAGE_CLASS, ATTRIBUTES_CLASS, CSI_DRIVER, CSI_NODE, ATTACHMENT),
         *(SERVICE_ACCOUNT, REPLICA_SET, CRD, CLUSTER_ROLE, CLUSTER_ROLE_BINDING),
         *(SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT, GROUP_SNAPSHOT, GROUP_CLASS, GROUP_CONTENT),

@@ -44,6 +44,12 @@ def volume_attachment(volume: str, *, driver: str, disk: str, node: str) -> Json
     return ATTACHMENT.manifest(attachment_name(disk, driver, node), spec=spec)
 
 
+def is_retained(item: Json) -> bool:
+    """Return whether a PersistentVolume or a snapshot content has the policy Retain."""
+    spec = item["spec"]
+    return "Retain" in (spec.get("persistentVolumeReclaimPolicy"), spec.get("deletionPolicy"))
+
+
 def attachment_name(disk: str, driver: str, node: str) -> str:
     return "csi-" + hashlib.sha256(f"{disk}{driver}{node}".encode()).hexdigest()
 

@@ -197,3 +197,18 @@
   problems: [leak NodePublishVolume, leak NodeStageVolume, violation teardown-order]
   intermittent: true
   reason: docs/upstream-bugs.md#a-restarted-kubelet-never-unpublishes-a-raw-block-volume
+
+- workload: controller-cache
+  faults: ["*"]
+  problems:
+    - reported mutated-cache/snapshot-controller/VolumeSnapshotContent
+    - reported mutated-cache/snapshot-controller/VolumeGroupSnapshotContent
+  intermittent: true
+  reason: docs/upstream-bugs.md#snapshot-controller-modifies-cached-contents
+
+# The detector's panic restarts the controller.
+- workload: controller-cache
+  faults: ["*"]
+  problems: [leak CreateVolumeGroupSnapshot, reported stuck/VolumeGroupSnapshotContent]
+  intermittent: true
+  reason: docs/upstream-bugs.md#a-restarted-snapshot-controller-can-leak-a-group-snapshot

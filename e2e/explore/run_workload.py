@@ -11,6 +11,7 @@ import sys
 from cluster.api import ApiError
 from cluster.waiting import WaitTimeout
 from e2e.explore.families import api_faults, startup_faults
+from e2e.explore.run import facts
 from e2e.explore.run.current_run import CurrentRun, current_run
 from e2e.explore.run.run_record import report_problem, run_record
 from e2e.explore.verdicts import agreement
@@ -28,6 +29,7 @@ def _run(name: str, run: CurrentRun) -> None:
                 is_whole = not (record.is_cancelled or record.has_lost_sources)
             if is_whole:
                 agreement.check(run)
+                facts.note_objects(run, "at the end")
         except Cancelled:
             pass
         except ApiError as error:

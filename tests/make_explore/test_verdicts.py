@@ -15,13 +15,14 @@ from cluster.builds import node_images
 from cluster.exits import Exit
 from cluster.processes import Processes
 from cluster.waiting import WaitTimeout, wait_until
-from e2e.explore.__main__ import KNOWN_FINDINGS, summarize
+from e2e.explore.exit_codes import summarize
 from e2e.explore.families.actions import ACTIONS
 from e2e.explore.families.catalog import FAMILIES
 from e2e.explore.run import components, patience
 from e2e.explore.run.current_run import has_registered
 from e2e.explore.run.patience import Patience
 from e2e.explore.run.run_record import RunRecord
+from e2e.explore.supervisor.request import KNOWN_FINDINGS
 from e2e.explore.workloads import objects as workload_objects
 from e2e.explore.workloads.catalog import WORKLOADS, default_names
 from e2e.explore.workloads.definition import FamilyName
@@ -221,12 +222,12 @@ def test_components_that_call_the_explored_rpcs_get_faults(name, faults, expecte
     assert FAMILIES[faults].faulted_components(workload, workload.rpcs) == expected
 
 
-def test_everything_explores_each_workload_and_the_page_describes_each():
-    page = (ROOT / "docs/explore-kubernetes.md").read_text(encoding="utf-8")
+def test_everything_or_a_component_explores_each_workload_and_the_page_describes_each():
+    page = (ROOT / "docs/workloads.md").read_text(encoding="utf-8")
 
     explored = {name for faults in FamilyName for name in default_names(faults, everything=True)}
 
-    assert explored == set(WORKLOADS)
+    assert explored | {name for name in WORKLOADS if WORKLOADS[name].gates} == set(WORKLOADS)
     assert [name for name in (*WORKLOADS, *ACTIONS) if f"`{name}`" not in page] == []
 
 

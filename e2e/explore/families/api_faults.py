@@ -40,6 +40,7 @@ class ApiFaults(Family):
     help = (
         "delay or expire each watch of a component, and make each write fail, time out or conflict"
     )
+    parts = 3
 
     def custom_kinds(self, workload: Workload) -> Sequence[str]:
         return KINDS

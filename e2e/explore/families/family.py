@@ -22,6 +22,8 @@ class Family:
     min_patience_seconds = 0
     runs_per_call = 0
     """How many runs one kind of fault makes for each CSI call."""
+    parts = 1
+    """Among how many concurrent jobs --component divides the kinds of a long workload."""
     is_exclusive = False
     """Whether the faults hit a controller that the cluster's workloads share."""
 
@@ -47,6 +49,8 @@ class Family:
 
         Every workload provisions a volume, for example, but not all need faults in csi-provisioner.
         """
+        if workload.tested_programs:
+            return list(workload.tested_programs)
         selected = [rpc for rpc in RPCS if any(fnmatchcase(rpc, pattern) for pattern in rpcs)]
         names = {name for rpc in selected for name in components.callers(rpc)}
         return sorted(names | ({snapshots.CONTROLLER} if workload.has_snapshots else set()))

@@ -17,6 +17,7 @@ from e2e.explore.run.run_record import (
     current_fault,
     current_fault_kind,
     faulted_components,
+    has_bare_nodes,
     offer_faults,
     report_fault_reached,
     run_record,
@@ -44,7 +45,7 @@ class StartupFaults(Family):
 
 def begin(run: CurrentRun) -> None:
     """Apply the current run's fault if it is one of these, and restart its component."""
-    names = {KUBELET, *components.driver_clients()}
+    names = {*components.driver_clients(), *([] if has_bare_nodes() else [KUBELET])}
     if not current_fault():
         offered = sorted(names & set(faulted_components()))
         offer_faults(f"{name}/start:1:{kind}" for name in offered for kind in KINDS)

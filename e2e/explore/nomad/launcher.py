@@ -22,9 +22,8 @@ import httpx
 
 from cluster import cgroups
 from cluster.waiting import wait_until
+from e2e.explore.exit_codes import CANNOT_EXPLORE
 from e2e.explore.nomad import workload
-
-CANNOT_EXPLORE = 2
 
 _HERE = Path(__file__).parent
 _CGROUP = "nomad"

@@ -36,7 +36,8 @@ def start(cluster: Cluster, environment: DriverEnvironment) -> None:
         f"-environment={environment.name}",
         f"-environments={ENVIRONMENT_NAMES}",
     ]
-    environment.processes.start("api-proxy", command)
+    # The proxy mostly hands data between goroutines, which costs less CPU time on one thread.
+    environment.processes.start("api-proxy", command, {"GOMAXPROCS": "1"})
     environment.kubeconfigs = _proxied(directory, environment.kubeconfigs, url(directory))
 
 

@@ -11,6 +11,7 @@ from functools import cached_property
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
+from cluster import bare_nodes
 from cluster.api import Api
 from cluster.objects.kinds import (
     ATTACHMENT,
@@ -30,7 +31,7 @@ from cluster.objects.kinds import (
 )
 from cluster.objects.volumes import attachment_name
 from e2e.explore.run.patience import Patience
-from e2e.explore.run.run_record import run_record
+from e2e.explore.run.run_record import environment_directory, has_bare_nodes, run_record
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1.journal_pb2 import CallFilter
 from mockdriver.explore.rpcs import RPCS
@@ -60,7 +61,7 @@ class CurrentRun:
         self.driver = str(api.get(STORAGE_CLASS, namespace)["provisioner"])
         self.nodes = node_names()
         self._calls: list[Call] = []
-        self.patience = Patience(self.calls, self.object_states)
+        self.patience = Patience(self.calls, self._poll_quiet_step)
         with run_record() as record:
             if not record.started:
                 record.started = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S")
@@ -91,6 +92,12 @@ class CurrentRun:
         """Return how far each object has come, without the fields that a retry rewrites."""
         return [_state(item) for item in self.objects()]
 
+    def _poll_quiet_step(self) -> list[Hashable]:
+        """Return the objects' states. The step may be waiting for a bare node's status report."""
+        for node in self.nodes.values() if has_bare_nodes() else ():
+            bare_nodes.report_status(self.api, node)
+        return self.object_states()
+
     def objects_of(self, kind: Kind) -> list[Json]:
         if "snapshot" in kind.version and not self._has_snapshots:
             return []
@@ -100,9 +107,23 @@ class CurrentRun:
             if kind.namespaced or (_driver_of(item) == self.driver and not _is_resident(item))
         ]
 
+    def has_capability(self, name: str) -> bool:
+        """Return whether the driver has told its sidecars of this controller capability."""
+        answered = CallFilter(rpc="ControllerGetCapabilities", code="OK")
+        calls = self.control.journal.ListCalls(filter=answered, limit=1).calls
+        return any({"rpc": {"type": name}} in Call(call).response["capabilities"] for call in calls)
+
+    def has_snapshot(self, id: str) -> bool:
+        listed = self.control.cloud.ListDiskSnapshots(page_size=1000)
+        return any(snapshot.id == id for snapshot in listed.snapshots)
+
     def has_attachment(self, disk: str, instance: str) -> bool:
         name = attachment_name(disk, self.driver, self.nodes[instance])
         return self.api.find(ATTACHMENT, name) is not None
+
+    def register_bare_node(self, instance: str) -> None:
+        node = self.nodes[instance]
+        bare_nodes.register(self.api, node, instance, self.driver, environment_directory())
 
     def is_pending(self, node: str) -> bool:
         """Return whether a node's registration is waiting for a lookup."""

@@ -13,6 +13,9 @@ from cluster.objects.kinds import EVENT, Json
 from e2e.explore.run.current_run import CurrentRun
 from e2e.explore.run.run_record import environment_directory, report_directory
 
+VERSIONS = "versions.txt"
+"""The file in the environment's directory that describes its programs."""
+
 _OFFSETS = "log-offsets.json"
 """Maps the path of each log to the offset at which the current run's part begins."""
 
@@ -33,6 +36,10 @@ def save_events(run: CurrentRun, objects: Sequence[Json]) -> None:
         events += [event for event in others if event["involvedObject"].get("name") in names]
     lines = event_lines(event for event in events if event_time(event) >= run.started)
     _save("events.txt", "".join(f"{line}\n" for line in lines))
+
+
+def save_versions() -> None:
+    _save(VERSIONS, (environment_directory() / VERSIONS).read_text(encoding="utf-8"))
 
 
 def follow_logs(directory: Path, *, whole: Iterable[Path], from_now: Iterable[Path]) -> None:

@@ -19,6 +19,9 @@ SIDECARS_VARIABLE = "MOCKDRIVER_E2E_SIDECARS"
 COMPONENTS_VARIABLE = "MOCKDRIVER_E2E_COMPONENTS"
 """Lists the components that get API and startup faults, separated by commas."""
 
+BARE_NODES_VARIABLE = "MOCKDRIVER_E2E_BARE_NODES"
+"""Is not empty if the workload's nodes have no kubelets."""
+
 
 @dataclass
 class RunRecord:
@@ -62,6 +65,10 @@ def current_fault_kind() -> str:
 
 def sidecar_names() -> list[str]:
     return os.environ[SIDECARS_VARIABLE].split(",")
+
+
+def has_bare_nodes() -> bool:
+    return bool(os.environ[BARE_NODES_VARIABLE])
 
 
 def faulted_components() -> list[str]:

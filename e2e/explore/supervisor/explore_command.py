@@ -6,6 +6,7 @@ import json
 import os
 import shlex
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from types import ModuleType
 
@@ -18,34 +19,40 @@ from e2e.explore.families.family import Family
 from e2e.explore.run import fork_client
 from e2e.explore.run.current_run import NODES_VARIABLE
 from e2e.explore.run.patience import PATIENCE_VARIABLE
-from e2e.explore.run.run_record import COMPONENTS_VARIABLE, DIRECTORY_VARIABLE, SIDECARS_VARIABLE
+from e2e.explore.run.run_record import (
+    BARE_NODES_VARIABLE,
+    COMPONENTS_VARIABLE,
+    DIRECTORY_VARIABLE,
+    SIDECARS_VARIABLE,
+)
 from e2e.explore.supervisor.setup import fork_socket
 from e2e.explore.verdicts import settling
-from e2e.explore.workloads.catalog import WORKLOADS
+from e2e.explore.workloads.definition import Workload
 
 
 def explore_command(
     cluster: Cluster,
     environment: DriverEnvironment,
-    name: str,
+    workload: Workload,
     options: Sequence[str],
     family: Family = ERRORS,
 ) -> list[str]:
     """Return the `mockdriver explore` command. `options` override the defaults."""
 
     def command(module: ModuleType, *arguments: str) -> list[str]:
-        client = [sys.executable, "-I", "-S", fork_client.__file__, str(fork_socket(environment))]
+        client = [sys.executable, "-I", "-S", fork_client.__file__, str(fork_socket(cluster))]
         return [*client, module.__name__, *arguments, environment.name]
 
-    workload = WORKLOADS[name]
-    given = {option.partition("=")[0] for option in options}
+    name = workload.name
+    given = Counter(option.partition("=")[0] for option in options)
     rpcs = ["*"] if "--rpc" in given else workload.rpcs
     sidecars = {sidecar.name for sidecar in environment.sidecars}
     patience = max(workload.patience_seconds, family.min_patience_seconds)
     variables = {
         "KUBECONFIG": cluster.kubeconfig,
         DIRECTORY_VARIABLE: environment.directory,
-        NODES_VARIABLE: json.dumps({node.instance: node.name for node in environment.nodes}),
+        NODES_VARIABLE: json.dumps({id: environment.node_name(id) for id in workload.nodes}),
+        BARE_NODES_VARIABLE: "true" if workload.bare_nodes else "",
         SIDECARS_VARIABLE: ",".join(sidecars),
         COMPONENTS_VARIABLE: ",".join(family.faulted_components(workload, rpcs)),
         PATIENCE_VARIABLE: os.environ.get(PATIENCE_VARIABLE) or patience,
@@ -57,7 +64,8 @@ def explore_command(
     kinds = family.kinds(workload)
     defaults += [f"--kind={kind}" for kind in kinds if "--kind" not in given]
     if workload.max_calls and family.runs_per_call and "--only" not in given:
-        defaults.append(f"--max-runs={workload.max_calls * family.runs_per_call * len(kinds)}")
+        count = given["--kind"] or len(kinds)
+        defaults.append(f"--max-runs={workload.max_calls * family.runs_per_call * count}")
     endpoint = environment.driver.socket
     return [
         *("env", *(f"{variable}={value}" for variable, value in variables.items())),

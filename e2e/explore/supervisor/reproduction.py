@@ -24,7 +24,7 @@ _VARIABLES = (
     GATE_VARIABLE,
     PATIENCE_VARIABLE,
 )
-_SELECTING_OPTIONS = ("--only", "--max-runs", "--rpc", "--kind", "--write-known")
+SELECTING_OPTIONS = ("--only", "--max-runs", "--rpc", "--kind", "--write-known")
 """The options that select the runs, which the finding's --only replaces, or that record them."""
 
 
@@ -42,7 +42,7 @@ def reproduce_option(arguments: Sequence[str], options: Sequence[str]) -> str:
 def _without_selection(options: Sequence[str]) -> Iterator[str]:
     words = iter(options)
     for word in words:
-        if word in _SELECTING_OPTIONS:
+        if word in SELECTING_OPTIONS:
             next(words, None)
-        elif word.partition("=")[0] not in _SELECTING_OPTIONS:
+        elif word.partition("=")[0] not in SELECTING_OPTIONS:
             yield word

@@ -1,140 +1,163 @@
-"""Explore one family of faults on its own cluster. Each workload has a driver and a thread."""
+"""Run explorations on one cluster. Each has a driver and a thread."""
 
-# ruff: noqa: S603, T201 - part of a command-line program that runs other programs
+# ruff: noqa: S603 - it runs other programs
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import threading
-from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Future, wait
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple, TypeVar
 
-from cluster.cluster import Cluster
+from cluster import bare_nodes
+from cluster.api import ApiError
+from cluster.cluster import Cluster, running_cluster
+from cluster.control_plane import CONTROLLER_MANAGER
 from cluster.driver_environment import DriverEnvironment
 from cluster.processes import STOP_SECONDS, UnexpectedExit
 from cluster.programs import Programs
+from cluster.run_directory import run_directory
 from cluster.snapshots import create_snapshot_crds
 from cluster.waiting import WaitTimeout
+from e2e.explore.exit_codes import CANNOT_EXPLORE
 from e2e.explore.families.family import Family
-from e2e.explore.nomad.launcher import CANNOT_EXPLORE
 from e2e.explore.supervisor.explore_command import explore_command
-from e2e.explore.supervisor.setup import (
-    prepare,
-    restart_components,
-)
-from e2e.explore.workloads.catalog import WORKLOADS
+from e2e.explore.supervisor.setup import prepare, restart_components, start_fork_server
+from e2e.explore.supervisor.source_tree import SourceTree
+from e2e.explore.workloads.definition import Workload
 
 _POLL_SECONDS = 0.2
-_MAX_WORKLOADS = 10
-"""How many workloads run at once. They spend most of their time waiting."""
+MAX_JOBS = 10
+"""How many jobs run at once. They spend most of their time waiting."""
 _MAX_STARTING = 2
 """How many workloads start their components at once, which is CPU-intensive."""
 
+_BARE_CONTROLLER_FLAGS = (
+    "--kube-api-qps=200",
+    "--kube-api-burst=400",
+    "--pvclaimbinder-sync-period=3s",
+)
+"""Keeps kube-controller-manager from delaying runs that test only sidecars."""
 
-def control_plane_programs(names: Sequence[str]) -> Programs:
-    """Return the user's programs, with the API server flags that these workloads need."""
-    program = "kube-apiserver"
-    flags = [flag for name in names for flag in WORKLOADS[name].program_flags.get(program, ())]
-    return replace(Programs.from_environment(), flags={program: flags})
+_Result = TypeVar("_Result")
 
 
-def workload_programs(cluster: Cluster, name: str) -> Programs:
-    return replace(cluster.programs, flags=WORKLOADS[name].program_flags)
+class Job(NamedTuple):
+    """One `mockdriver explore` command."""
+
+    workload: Workload
+    family: Family
+    directory: Path
+    options: Sequence[str]
+    variables: Mapping[str, str] = {}
+    output_name: str = "report.txt"
+
+    @property
+    def title(self) -> str:
+        return " ".join([self.workload.name, *self.family.options])
+
+    @property
+    def report(self) -> Path:
+        """The file with the progress and the errors."""
+        return self.directory / "report.txt"
+
+    @property
+    def output(self) -> Path:
+        return self.directory / self.output_name
 
 
 class Limits:
     """What the sessions of one command share, so that together they do not overload the machine."""
 
     def __init__(self) -> None:
-        self.running = threading.Semaphore(_MAX_WORKLOADS)
+        self.running = threading.Semaphore(MAX_JOBS)
         self.starting = threading.Semaphore(_MAX_STARTING)
         self.stop = threading.Event()
 
 
 class Session:
-    """Explores one family of faults. `options` gives a workload's `mockdriver explore` options."""
+    """Runs jobs on a cluster, with the sidecars and nodes of `programs`."""
 
-    def __init__(
-        self,
-        cluster: Cluster,
-        family: Family,
-        findings: Path,
-        options: Callable[[str], Sequence[str]],
-        limits: Limits,
-    ) -> None:
-        self._cluster = cluster
-        self._family = family
-        self._findings = findings
-        self._options = options
+    def __init__(self, cluster: Cluster, programs: Programs, limits: Limits) -> None:
+        self.cluster = cluster
+        self._programs = programs
         self._limits = limits
         self._shared_controller = threading.Lock()
 
-    def explore(self, names: Sequence[str]) -> Mapping[str, int]:
-        """Print each workload's report in order, and return the exit codes by title."""
-        if any(WORKLOADS[name].has_snapshots for name in names):
-            create_snapshot_crds(self._cluster.api)
-        with ThreadPoolExecutor(len(names)) as pool:
-            try:
-                results = {name: pool.submit(self._explore_in_turn, name) for name in names}
-                for name, result in results.items():
-                    while not wait([result], _POLL_SECONDS).done:
-                        for process in self._cluster.processes.unexpected_exits():
-                            process.restart()
-                    result.result()
-                    if not self._limits.stop.is_set():
-                        report = self._report(name).read_text(encoding="utf-8")
-                        print(f"\n{self._title(name)}:\n{report}", end="", flush=True)
-            except BaseException:
-                self._limits.stop.set()
-                raise
-        return {self._title(name): result.result() for name, result in results.items()}
-
-    def _title(self, name: str) -> str:
-        return " ".join([name, *self._family.options])
-
-    def _report(self, name: str) -> Path:
-        return self._findings / name / "report.txt"
-
-    def _explore_in_turn(self, name: str) -> int:
-        """Wait for a turn. Workloads that inject faults into a shared controller run one by one."""
-        is_exclusive = self._family.is_exclusive
-        with self._shared_controller if is_exclusive else self._limits.running:
-            return CANNOT_EXPLORE if self._limits.stop.is_set() else self._explore(name)
-
-    def _explore(self, name: str) -> int:
-        """Explore one workload. If its components cannot run, the other workloads go on."""
-        logs = self._findings / name / "logs"
-        logs.mkdir(parents=True, exist_ok=True)
-        self._report(name).write_bytes(b"")
-        programs = workload_programs(self._cluster, name)
+    def wait_for(self, future: Future[_Result]) -> _Result:
+        """Restart the control plane's components while waiting. Call it in the cluster's thread."""
         try:
-            with self._cluster.driver_environment(programs=programs) as environment:
-                try:
-                    return self._prepare_and_explore(name, environment)
-                finally:
-                    for log in environment.processes.logs.glob("*.log"):
-                        shutil.copy(log, logs)
-                    self._family.after_exploration(self._cluster)
-        except (UnexpectedExit, WaitTimeout) as error:
-            with self._report(name).open("a", encoding="utf-8") as report:
-                report.write(f"Error: {error}\nThe logs are saved in {logs}\n")
-            return CANNOT_EXPLORE
+            while not wait([future], _POLL_SECONDS).done:
+                for process in self.cluster.processes.unexpected_exits():
+                    process.restart()
+            return future.result()
+        except BaseException:
+            self._limits.stop.set()
+            raise
 
-    def _prepare_and_explore(self, name: str, environment: DriverEnvironment) -> int:
+    def run(self, job: Job) -> int:
+        """Run a job in its turn, and return its exit code. If it cannot run, the others go on."""
+        (job.directory / "logs").mkdir(parents=True, exist_ok=True)
+        for file in (job.report, job.output):
+            file.write_bytes(b"")
+        with self._shared_controller if job.family.is_exclusive else self._limits.running:
+            try:
+                return CANNOT_EXPLORE if self._limits.stop.is_set() else self._run(job)
+            except (UnexpectedExit, WaitTimeout, ApiError) as error:
+                with job.report.open("a", encoding="utf-8") as report:
+                    report.write(f"Error: {error}\nThe logs are saved in {job.directory}/logs\n")
+                return CANNOT_EXPLORE
+
+    def _run(self, job: Job) -> int:
+        programs = replace(self._programs, flags=job.workload.program_flags)
+        with self.cluster.driver_environment(programs=programs) as environment:
+            try:
+                return self._prepare_and_explore(job, environment)
+            finally:
+                for log in environment.processes.logs.glob("*.log"):
+                    shutil.copy(log, job.directory / "logs")
+                job.family.after_exploration(self.cluster)
+
+    def _prepare_and_explore(self, job: Job, environment: DriverEnvironment) -> int:
         with self._limits.starting:
             if self._limits.stop.is_set():
                 return CANNOT_EXPLORE
-            prepare(self._cluster, environment, name, self._family)
-        options = [f"--findings={self._findings / name}", *self._options(name)]
-        command = explore_command(self._cluster, environment, name, options, self._family)
-        print(f"{name}: writing progress to {self._report(name)}\n", end="", flush=True)
-        with self._report(name).open("ab") as output:
-            process = subprocess.Popen(command, stdout=output, stderr=output)
+            prepare(self.cluster, environment, job.workload, job.family)
+        options = [f"--findings={job.directory}", *job.options]
+        command = explore_command(self.cluster, environment, job.workload, options, job.family)
+        with job.output.open("ab") as output, job.report.open("ab") as report:
+            variables = {**os.environ, **job.variables}
+            process = subprocess.Popen(command, stdout=output, stderr=report, env=variables)
         return supervise(process, environment, self._limits.stop)
+
+
+@contextmanager
+def running_session(
+    programs: Programs, workloads: Sequence[Workload], source: SourceTree, limits: Limits
+) -> Iterator[Session]:
+    """Run a cluster with the flags, roles and CRDs that these workloads need."""
+    server = "kube-apiserver"
+    flags = {
+        server: [flag for each in workloads for flag in each.program_flags.get(server, ())],
+        CONTROLLER_MANAGER: [bare_nodes.CONTROLLER_FLAG],
+    }
+    if all(workload.bare_nodes for workload in workloads):
+        flags[CONTROLLER_MANAGER] += _BARE_CONTROLLER_FLAGS
+    with (
+        run_directory() as directory,
+        running_cluster(directory, replace(programs, flags=flags)) as cluster,
+    ):
+        start_fork_server(cluster)
+        source.grant(cluster.api)
+        if any(workload.has_snapshots for workload in workloads):
+            create_snapshot_crds(cluster.api, source.crds)
+        yield Session(cluster, programs, limits)
 
 
 def supervise(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import yaml
 
-from cluster import snapshots
+from cluster import bare_nodes, snapshots
 from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
 from cluster.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
@@ -20,8 +20,9 @@ from e2e.explore.families.catalog import ERRORS
 from e2e.explore.families.family import Family
 from e2e.explore.run import api_proxy, driver_relay, evidence, fork_server
 from e2e.explore.run.current_run import RESIDENT
+from e2e.explore.run.evidence import VERSIONS
+from e2e.explore.supervisor import user_setup, versions
 from e2e.explore.verdicts import settling, sidecar_checks
-from e2e.explore.workloads.catalog import WORKLOADS
 from e2e.explore.workloads.definition import Workload
 
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
@@ -37,16 +38,12 @@ _SCENARIO = Path(__file__).parent.parent / "workloads" / "scenario.yaml"
 
 
 def prepare(
-    cluster: Cluster, environment: DriverEnvironment, name: str, family: Family = ERRORS
+    cluster: Cluster, environment: DriverEnvironment, workload: Workload, family: Family = ERRORS
 ) -> None:
-    """Start the driver, nodes and sidecars that the workload `name` needs, and create its classes.
+    """Start the driver, nodes and sidecars that a workload needs, and create its classes.
 
-    A workload with snapshots needs the snapshot CRDs first.
+    The cluster needs a fork server, and for a workload with snapshots, their CRDs.
     """
-    workload = WORKLOADS[name]
-    modules = [module.__name__ for module in (run_workload, actions, settling)]
-    server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(environment)), *modules]
-    environment.processes.start("fork-server", server)
     _create_classes(environment, workload)
     api_proxy.start(cluster, environment)
     family.before_driver(cluster, environment)
@@ -55,23 +52,37 @@ def prepare(
         environment.start_real_nodes(workload.nodes)
     scenario = environment.directory / "scenario.yaml"
     scenario.write_text(_scenario(environment, workload), encoding="utf-8")
-    environment.start_driver(scenario, workload.driver_flags, node_info=False, registered=False)
-    nodes = {instance: environment.node_name(instance) for instance in workload.nodes}
-    create_published_volumes(
-        cluster.api, environment.driver.control, environment.driver_name, nodes
+    flags = [*workload.driver_flags, *(f"--nodes={instance}" for instance in workload.nodes)]
+    environment.start_driver(
+        workload.scenario or scenario, flags, node_info=False, registered=False
     )
+    nodes = {instance: environment.node_name(instance) for instance in workload.nodes}
+    driver = environment.driver_name
+    if workload.has_resident_volume:
+        create_published_volumes(cluster.api, environment.driver.control, driver, nodes)
+    for instance, node_name in nodes.items() if workload.bare_nodes else ():
+        bare_nodes.register(cluster.api, node_name, instance, driver, environment.directory)
     family.after_driver(environment)
     _start_sidecars(cluster, environment, workload, family)
-    if not workload.real_nodes:
+    if not (workload.real_nodes or workload.bare_nodes):
         environment.start_nodes(workload.nodes, registered=False)
     for node in environment.nodes:
         node.wait_until_registered(environment.driver_name)
-    wait_until(fork_socket(environment).exists, "the fork server is listening")
+    text = versions.describe(environment.programs, [workload])
+    (environment.directory / VERSIONS).write_text(text, encoding="utf-8")
     _follow_logs(cluster, environment, workload)
 
 
-def fork_socket(environment: DriverEnvironment) -> Path:
-    return environment.directory / "fork.sock"
+def start_fork_server(cluster: Cluster) -> None:
+    """Start the process in which the commands of all of the cluster's runs are forked."""
+    modules = [module.__name__ for module in (run_workload, actions, settling)]
+    server = [sys.executable, "-m", fork_server.__name__, str(fork_socket(cluster)), *modules]
+    cluster.processes.start("fork-server", server)
+    wait_until(fork_socket(cluster).exists, "the fork server is listening")
+
+
+def fork_socket(cluster: Cluster) -> Path:
+    return cluster.kubeconfig.with_name("fork.sock")
 
 
 def _scenario(environment: DriverEnvironment, workload: Workload) -> str:
@@ -85,11 +96,14 @@ def _scenario(environment: DriverEnvironment, workload: Workload) -> str:
 def _create_classes(environment: DriverEnvironment, workload: Workload) -> None:
     name, driver = environment.name, environment.driver_name
     environment.namespace.create(csi_driver(driver, **workload.driver_spec))
-    environment.namespace.create(
-        storage_class(name, driver=driver, wait=workload.waits_for_consumer)
-    )
-    for kind in (SNAPSHOT_CLASS, GROUP_CLASS) if workload.has_snapshots else ():
-        environment.namespace.create(kind.manifest(name, driver=driver, deletionPolicy="Delete"))
+    classes = [storage_class(name, driver=driver, wait=False)]
+    kinds = (SNAPSHOT_CLASS, GROUP_CLASS) if workload.has_snapshots else ()
+    classes += [kind.manifest(name, driver=driver, deletionPolicy="Delete") for kind in kinds]
+    classes = [user_setup.with_user_fields(manifest, workload.classes) for manifest in classes]
+    if workload.waits_for_consumer:
+        classes[0]["volumeBindingMode"] = "WaitForFirstConsumer"
+    for manifest in [*classes, *user_setup.secrets(workload.classes)]:
+        environment.namespace.create(manifest)
 
 
 def _start_sidecars(
@@ -97,12 +111,13 @@ def _start_sidecars(
 ) -> None:
     environment.sidecar_variables[sidecar_checks.DETECTOR_VARIABLE] = "true"
     flags = [*_RETRY_FLAGS, *family.sidecar_flags]
-    if environment.gate:
+    environment.sidecar_variables["NODE_NAME"] = environment.node_name(workload.nodes[0])
+    if environment.gate and not workload.bare_nodes:
         environment.start_node_info(flags)
     flags += _RATE_LIMIT_FLAGS
     sweep = []
     if workload.has_snapshots:
-        sweep = cluster.programs.supported_flags("csi-provisioner", _SWEEP_FLAG)
+        sweep = environment.programs.supported_flags("csi-provisioner", _SWEEP_FLAG)
     environment.start_sidecar("csi-provisioner", [*flags, *sweep])
     for sidecar in workload.sidecars:
         environment.start_sidecar(sidecar, flags)

@@ -13,13 +13,15 @@ from cluster.objects.kinds import (
     CAPACITY,
     CLAIM,
     CSI_DRIVER,
+    SNAPSHOT_CONTENT,
+    STORAGE_CLASS,
     VOLUME,
     Json,
 )
 from cluster.waiting import WaitTimeout
 from e2e.explore.run import evidence
 from e2e.explore.run.current_run import CurrentRun
-from e2e.explore.run.run_record import report_problem
+from e2e.explore.run.run_record import has_bare_nodes, report_problem
 from mockdriver.client import Call
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.control.v1.journal_pb2 import CallFilter
@@ -30,6 +32,8 @@ _MUTABLE_TAG = "csi-mutable-parameter/"
 _UNFINISHED = ("modifyVolumeStatus", "allocatedResourceStatuses")
 """The fields of a claim's status that describe an operation in progress."""
 _UNFINISHED_CONDITION = re.compile("Resiz|Modify")
+
+_CLASS_FIELDS = {"persistentVolumeReclaimPolicy": "reclaimPolicy", "mountOptions": "mountOptions"}
 
 _BINARY_SUFFIXES = ("", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei")
 
@@ -46,7 +50,8 @@ def check(run: CurrentRun) -> None:
     def agrees() -> bool:
         found[:] = [
             *_volume_differences(run),
-            *_limit_differences(run),
+            *_snapshot_differences(run),
+            *(() if has_bare_nodes() else _limit_differences(run)),
             *_capacity_differences(run),
         ]
         return not found
@@ -64,18 +69,33 @@ def _volume_differences(run: CurrentRun) -> Iterator[Difference]:
     volumes = {item["metadata"]["name"]: item for item in run.objects_of(VOLUME)}
     attachments = run.objects_of(ATTACHMENT)
     disks = {disk.id: disk for disk in run.control.cloud.ListDisks(page_size=1000).disks}
+    # Without this capability, csi-attacher marks a volume as attached and calls nothing.
+    attaches = run.has_capability("PUBLISH_UNPUBLISH_VOLUME")
+    has_zones = any(
+        key.endswith("/zone")
+        for node in run.nodes.values()
+        for key in (run.registration(node) or {}).get("topologyKeys") or ()
+    )
     for claim in claims:
         if volume := volumes.get(claim["spec"].get("volumeName")):
             disk = disks.get(volume["spec"]["csi"]["volumeHandle"])
             parameters = {}
             if name := claim["spec"].get("volumeAttributesClassName"):
                 parameters = run.api.get(ATTRIBUTES_CLASS, name)["parameters"]
-            yield from compare(claim, volume, disk, parameters)
-            yield from compare_attachments(volume, attachments, disk or Disk(), run.nodes)
+            yield from compare(claim, volume, disk, parameters, has_zones=has_zones)
+            if storage_class := run.api.find(STORAGE_CLASS, claim["spec"]["storageClassName"]):
+                yield from compare_class(volume, storage_class)
+            if attaches:
+                yield from compare_attachments(volume, attachments, disk or Disk(), run.nodes)
 
 
 def compare(
-    claim: Json, volume: Json, disk: Disk | None, parameters: Mapping[str, str]
+    claim: Json,
+    volume: Json,
+    disk: Disk | None,
+    parameters: Mapping[str, str],
+    *,
+    has_zones: bool = True,
 ) -> Iterator[Difference]:
     """Compare a bound claim and its volume with their disk. `parameters` are from its class."""
     name, spec, status = f"claim {claim['metadata']['name']}", volume["spec"], claim["status"]
@@ -86,7 +106,7 @@ def compare(
     if sizes != {f"{disk.size_gib}Gi"}:
         listed = " and ".join(sorted(map(str, sizes)))
         yield Difference("size", f"{name} has {listed}, but its disk has {disk.size_gib}Gi")
-    if (zones := _zones(spec)) != {disk.zone, *disk.replica_zones}:
+    if has_zones and (zones := _zones(spec)) != {disk.zone, *disk.replica_zones}:
         yield Difference("zone", f"{name} is in {sorted(zones)}, but its disk is in {disk.zone}")
     classes = {
         claim["spec"].get("volumeAttributesClassName"),
@@ -103,6 +123,22 @@ def compare(
     )
     if unfinished:
         yield Difference("status", f"{name} still has {', '.join(unfinished)} in its status")
+
+
+def compare_class(volume: Json, storage_class: Json) -> Iterator[Difference]:
+    """Check the fields that a volume takes from its StorageClass."""
+    for field, class_field in _CLASS_FIELDS.items():
+        actual, expected = volume["spec"].get(field), storage_class.get(class_field)
+        if actual != expected:
+            name = volume["metadata"]["name"]
+            yield Difference("class", f"{name} has the {field} {actual}, not {expected}")
+
+
+def _snapshot_differences(run: CurrentRun) -> Iterator[Difference]:
+    for content in run.objects_of(SNAPSHOT_CONTENT):
+        status, name = content.get("status", {}), content["metadata"]["name"]
+        if status.get("readyToUse") and not run.has_snapshot(status.get("snapshotHandle", "")):
+            yield Difference("snapshot", f"{name} is ready, but its snapshot does not exist")
 
 
 def _zones(spec: Json) -> set[str]:

@@ -16,14 +16,25 @@ from datetime import UTC, datetime
 
 import psutil
 
-from cluster.objects.kinds import KINDS, NODE, Json
+from cluster.api import ApiError
+from cluster.objects.kinds import (
+    GROUP_CONTENT,
+    GROUP_SNAPSHOT,
+    KINDS,
+    NODE,
+    SNAPSHOT,
+    SNAPSHOT_CONTENT,
+    VOLUME,
+    Json,
+)
+from cluster.objects.volumes import is_retained
 from cluster.users import NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.families import api_faults, startup_faults
-from e2e.explore.run import api_proxy, components, evidence
+from e2e.explore.run import api_proxy, components, evidence, facts
 from e2e.explore.run.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.run.patience import slowdown
-from e2e.explore.run.run_record import report_problem, run_record, sidecar_names
+from e2e.explore.run.run_record import has_bare_nodes, report_problem, run_record, sidecar_names
 from e2e.explore.verdicts import agreement, sidecar_checks
 from e2e.explore.workloads import other_driver
 
@@ -33,6 +44,7 @@ _RETRY_SECONDS = 3.0
 
 def settle(run: CurrentRun) -> None:
     """Wait for the run's cleanup, report its problems, and save its evidence."""
+    evidence.save_versions()
     requests = Counter(api_faults.end(run))
     startup_faults.end(run)
     is_clean = _wait_for_cleanup(run)
@@ -42,6 +54,7 @@ def settle(run: CurrentRun) -> None:
     for subject, description in dict(agreement.changed_topologies(run.calls())).items():
         report_problem(f"mismatch/{subject}", description)
     _report_foreign_call(run)
+    facts.finish(run, requests)
     stuck = [] if is_clean else run.objects()
     for item in stuck:
         report_problem(f"stuck/{item['kind']}", _describe(item))
@@ -87,6 +100,8 @@ def _wait_for_cleanup(run: CurrentRun) -> bool:
     def is_clean() -> bool:
         response = run.control.journal.ExpectNoLeaks(after=run.after, timeout="0s")
         remaining[:] = [leak.description for leak in response.leaks] or run.object_states()
+        if remaining:
+            _delete_retained(run)
         return not remaining and all(call.code != "RUNNING" for call in run.calls())
 
     def wait() -> None:
@@ -100,6 +115,24 @@ def _wait_for_cleanup(run: CurrentRun) -> bool:
             wait()
         return True
     return False
+
+
+def _delete_retained(run: CurrentRun) -> None:
+    """Delete what the policy Retain has kept, as an administrator would."""
+    try:
+        for volume in run.objects_of(VOLUME):
+            if is_retained(volume) and volume["status"]["phase"] == "Released":
+                spec = {"persistentVolumeReclaimPolicy": "Delete"}
+                run.api.patch(VOLUME, volume["metadata"]["name"], {"spec": spec})
+        for kind, user in ((SNAPSHOT_CONTENT, SNAPSHOT), (GROUP_CONTENT, GROUP_SNAPSHOT)):
+            for content in filter(is_retained, run.objects_of(kind)):
+                if not run.objects_of(user):
+                    name = content["metadata"]["name"]
+                    run.api.patch(kind, name, {"spec": {"deletionPolicy": "Delete"}})
+                    run.api.delete(kind, name)
+    except ApiError as error:
+        if error.code != 404:
+            raise
 
 
 def _describe(item: Json) -> str:
@@ -149,6 +182,10 @@ def _restore_node(run: CurrentRun, instance: str) -> None:
     is waiting for a lookup, the sidecars restart too, because the attacher may have given up.
     """
     node = run.nodes[instance]
+    if has_bare_nodes():
+        if run.registration(node) is None:
+            run.register_bare_node(instance)
+        return
     with run_record() as record:
         removed_after = record.unregistered.get(instance)
         if run.api.find(NODE, node) is None:

@@ -5,18 +5,24 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from e2e.explore.workloads import (
+    attaching,
     nodes,
     other_driver,
     placement,
     pods,
     provisioning,
     resizing,
+    setups,
     snapshots,
+    static,
     volume_health,
 )
 from e2e.explore.workloads.definition import FamilyName, Workload
 
-_MODULES = (provisioning, pods, resizing, snapshots, nodes, placement, other_driver, volume_health)
+_MODULES = (
+    *(provisioning, pods, resizing, snapshots, nodes, placement, other_driver, volume_health),
+    *(attaching, setups, static),
+)
 
 WORKLOADS: Mapping[str, Workload] = {
     value.name: value

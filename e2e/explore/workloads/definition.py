@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from cluster.users import SNAPSHOTTER
+from cluster.objects.kinds import Json
+from cluster.users import PROVISIONER, SNAPSHOTTER
 from e2e.explore.run.patience import PATIENCE_SECONDS
 from e2e.explore.workloads.objects import Objects
 
@@ -36,7 +37,15 @@ class FamilyName(StrEnum):
     CONTROLLERS = "controller-faults"
 
 
-_NOT_CONTROLLERS = tuple(name for name in FamilyName if name is not FamilyName.CONTROLLERS)
+ERRORS, ACTIONS, API, STARTUP = (
+    FamilyName.ERRORS,
+    FamilyName.ACTIONS,
+    FamilyName.API,
+    FamilyName.STARTUP,
+)
+ALL_FAULTS = (ERRORS, ACTIONS, API, STARTUP)
+"""The families that concern a sidecar."""
+NO_FAULTS: Sequence[FamilyName] = ()
 
 
 class Workload(NamedTuple):
@@ -54,6 +63,18 @@ class Workload(NamedTuple):
     nodes: Sequence[str] = ("i-1",)
     """The instances that become nodes. csi-provisioner takes the topology from them."""
     real_nodes: bool = False
+    bare_nodes: bool = False
+    """Whether the nodes have no kubelet. Nodes that are neither real nor bare are hollow."""
+    gates: Mapping[str, Sequence[FamilyName]] = {}
+    """The sidecars whose --component runs this workload, and the faults that each injects."""
+    adapts: bool = False
+    """Whether the steps use whichever sidecars run, so that --component starts only its own."""
+    tested_programs: Sequence[str] = ()
+    """The programs of --component, which alone get API and startup faults."""
+    scenario: str = ""
+    """The user's scenario, which replaces scenario.yaml."""
+    classes: Sequence[Json] = ()
+    """The user's classes and Secrets."""
     driver_flags: Sequence[str] = ()
     """Options of `mockdriver serve`."""
     driver_spec: Mapping[str, object] = {}
@@ -61,7 +82,7 @@ class Workload(NamedTuple):
     waits_for_consumer: bool = False
     """Whether the StorageClass is WaitForFirstConsumer."""
     node_actions: Sequence[str] = ()
-    """The actions that delete a node. If there is only one node, it must be recreated."""
+    """The actions that change a node. If there is only one node, it must not stay deleted."""
     program_flags: Mapping[str, Sequence[str]] = {}
     """Additional flags by program. Those of the control plane apply to all workloads."""
     kubelet_settings: Mapping[str, object] = {}
@@ -72,7 +93,7 @@ class Workload(NamedTuple):
     """How many CSI calls get faults, if the later ones are like the first."""
     patience_seconds: int = PATIENCE_SECONDS
     """How long a step may make no progress. It must exceed the periods that the workload awaits."""
-    families: Sequence[FamilyName] = _NOT_CONTROLLERS
+    families: Sequence[FamilyName] = ALL_FAULTS
     """The families that include this workload if the user names none."""
     is_default: bool = False
     """Whether it also runs without --everything."""
@@ -94,3 +115,12 @@ class Workload(NamedTuple):
 def workload(**setup: Any) -> Callable[[Steps], Workload]:
     """Make a function a workload with the same name. `setup` has the other fields of Workload."""
     return lambda steps: Workload(steps.__name__.replace("_", "-"), steps, **setup)
+
+
+def sidecar_workload(
+    gates: Mapping[str, Sequence[FamilyName]], **setup: Any
+) -> Callable[[Steps], Workload]:
+    """Define a workload on bare nodes, which runs only with --component or if the user names it."""
+    sidecars = [name for name in gates if name != PROVISIONER]
+    setup = {"rpcs": ["*"], "sidecars": sidecars, **setup}
+    return workload(gates=gates, bare_nodes=True, families=(), **setup)

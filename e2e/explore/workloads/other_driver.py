@@ -5,16 +5,27 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
-from cluster.objects.kinds import ATTRIBUTES_CLASS, KINDS, SNAPSHOT_CONTENT, Json
+from cluster.objects.kinds import (
+    ATTRIBUTES_CLASS,
+    KINDS,
+    SNAPSHOT_CONTENT,
+    Json,
+)
 from cluster.objects.volumes import (
     claim_of_class,
     persistent_volume,
     storage_class,
     volume_attachment,
 )
-from cluster.users import ATTACHER, RESIZER, SNAPSHOTTER
-from e2e.explore.run.run_record import run_record
-from e2e.explore.workloads.definition import FamilyName, workload
+from cluster.users import ATTACHER, PROVISIONER, RESIZER, SNAPSHOTTER
+from e2e.explore.run.run_record import (
+    run_record,
+)
+from e2e.explore.workloads.definition import (
+    NO_FAULTS,
+    STARTUP,
+    workload,
+)
 from e2e.explore.workloads.objects import Objects, fresh_name
 from mockdriver.client import Call
 
@@ -24,7 +35,8 @@ _DRIVER = "other.example.com"
 @workload(
     rpcs=["CreateVolume", "ControllerPublishVolume", "CreateSnapshot"],
     sidecars=[ATTACHER, RESIZER, SNAPSHOTTER],
-    families=[FamilyName.STARTUP],
+    families=[STARTUP],
+    gates={ATTACHER: NO_FAULTS, PROVISIONER: NO_FAULTS, RESIZER: NO_FAULTS, SNAPSHOTTER: NO_FAULTS},
 )
 def second_driver(objects: Objects) -> None:
     """Use a volume while the objects of another driver wait for their own sidecars."""

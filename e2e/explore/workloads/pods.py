@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-from cluster.objects.kinds import POD
-from cluster.users import ATTACHER
+from cluster.objects.kinds import (
+    POD,
+)
+from cluster.users import ATTACHER, PROVISIONER
 from e2e.explore.workloads.definition import (
+    ACTIONS,
+    API,
     DEFAULT_TIMING,
+    ERRORS,
     MANY_CLAIMS,
+    STARTUP,
     FamilyName,
     workload,
 )
@@ -30,6 +36,7 @@ def mount(objects: Objects) -> None:
     nodes=["i-1", "i-2"],
     real_nodes=True,
     is_default=True,
+    gates={ATTACHER: [ERRORS, API]},
 )
 def move(objects: Objects) -> None:
     claim = objects.claim()
@@ -69,7 +76,8 @@ def shared(objects: Objects) -> None:
     rpcs=["CreateVolume"],
     sidecars=[ATTACHER],
     max_calls=1,
-    families=[FamilyName.ERRORS, FamilyName.ACTIONS, FamilyName.STARTUP],
+    families=[ERRORS, ACTIONS, STARTUP],
+    gates={ATTACHER: [STARTUP], PROVISIONER: [ERRORS]},
 )
 def many(objects: Objects) -> None:
     """Provision and attach many volumes at once."""
@@ -81,7 +89,7 @@ def many(objects: Objects) -> None:
     sidecars=[ATTACHER],
     driver_spec={"requiresRepublish": True},
     options=["--enable=removed-target"],
-    families=[FamilyName.ERRORS],
+    families=[ERRORS],
 )
 def republish(objects: Objects) -> None:
     """Update a running pod, which makes the kubelet publish its volume again."""
@@ -102,7 +110,7 @@ def republish(objects: Objects) -> None:
     real_nodes=True,
     kubelet_settings=DEFAULT_TIMING,
     patience_seconds=30,
-    families=[FamilyName.ERRORS, FamilyName.ACTIONS],
+    families=[ERRORS, ACTIONS],
 )
 def default_timing(objects: Objects) -> None:
     mount.steps(objects)

@@ -2,21 +2,42 @@
 
 from __future__ import annotations
 
-from cluster.objects.kinds import CLAIM, POD
-from cluster.users import ATTACHER, RESIZER
+from cluster.objects.kinds import (
+    CLAIM,
+    POD,
+    Json,
+)
+from cluster.users import ATTACHER, PROVISIONER, RESIZER
+from e2e.explore.run import facts
+from e2e.explore.run.run_record import has_bare_nodes
 from e2e.explore.workloads.definition import (
+    ALL_FAULTS,
+    API,
+    ERRORS,
     MANY_CLAIMS,
-    FamilyName,
+    NO_FAULTS,
+    sidecar_workload,
     workload,
 )
 from e2e.explore.workloads.objects import Objects
+from e2e.explore.workloads.rejections import rejected
 
-_EXPANDED = {"storage": "2Gi"}
+_EXPANDED_GIB = 2
+_EXPANDED = {"storage": f"{_EXPANDED_GIB}Gi"}
 
 
-@workload(rpcs=["*ExpandVolume"], sidecars=[ATTACHER, RESIZER], real_nodes=True, is_default=True)
+@workload(
+    rpcs=["*ExpandVolume"],
+    sidecars=[ATTACHER, RESIZER],
+    real_nodes=True,
+    is_default=True,
+    gates={RESIZER: ALL_FAULTS},
+)
 def expand(objects: Objects) -> None:
-    claim = objects.bound_claim()
+    expand_claim(objects, objects.bound_claim())
+
+
+def expand_claim(objects: Objects, claim: str) -> None:
     objects.change_claim(claim, resources={"requests": _EXPANDED})
     _finish_expansion(objects, claim)
 
@@ -26,12 +47,14 @@ def expand(objects: Objects) -> None:
     sidecars=[ATTACHER, RESIZER],
     real_nodes=True,
     driver_flags=["--capability=ONLINE=off", "--capability=OFFLINE=on"],
+    gates={RESIZER: [ERRORS, API]},
 )
 def offline(objects: Objects) -> None:
     """Expand a volume that is in use, which the driver can do only after the pod has stopped."""
     claim = objects.claim()
     first = objects.running_pod(claim)
     objects.change_claim(claim, resources={"requests": _EXPANDED})
+    objects.pause("while the volume is in use")
     objects.delete(POD, first)
     _finish_expansion(objects, claim)
 
@@ -41,7 +64,8 @@ def offline(objects: Objects) -> None:
     sidecars=[RESIZER],
     driver_flags=["--capability=node.EXPAND_VOLUME=off"],
     max_calls=1,
-    families=[FamilyName.ERRORS],
+    families=[ERRORS],
+    gates={RESIZER: [ERRORS]},
 )
 def expand_many(objects: Objects) -> None:
     """Expand many volumes at once, with a driver that needs no expansion on the node."""
@@ -59,23 +83,44 @@ def _finish_expansion(objects: Objects, claim: str) -> None:
         CLAIM,
         claim,
         "awaits the node",
-        lambda status: (
-            status.get("allocatedResourceStatuses") == {"storage": "NodeResizePending"}
-            or status["capacity"] == _EXPANDED
-        ),
+        lambda status: _awaits_node(status) or status["capacity"] == _EXPANDED,
     )
-    objects.running_pod(claim)
+    if not has_bare_nodes():
+        objects.running_pod(claim)
+    elif _awaits_node(objects.get(CLAIM, claim)["status"]):
+        facts.note_objects(objects.run, "before the node's expansion")
+        _expand_as_kubelet(objects, claim)
     _wait_until_expanded(objects, claim)
+
+
+def _awaits_node(status: Json) -> bool:
+    return status.get("allocatedResourceStatuses") == {"storage": "NodeResizePending"}
+
+
+def _expand_as_kubelet(objects: Objects, claim: str) -> None:
+    """Do the node's part of an expansion, for a node without a kubelet."""
+    spec = objects.volume_of(claim)["spec"]
+    if not objects.run.has_capability("EXPAND_VOLUME"):
+        objects.run.control.cloud.ChangeDisk(id=spec["csi"]["volumeHandle"], size_gib=_EXPANDED_GIB)
+    status = {"capacity": spec["capacity"], "allocatedResourceStatuses": None, "conditions": None}
+    objects.api.patch(CLAIM, f"{claim}/status", {"status": status}, objects.namespace)
 
 
 def _wait_until_expanded(objects: Objects, claim: str) -> None:
     objects.wait(CLAIM, claim, "is expanded", lambda status: status["capacity"] == _EXPANDED)
 
 
-@workload(rpcs=["ControllerModifyVolume"], sidecars=[RESIZER])
+@workload(
+    rpcs=["ControllerModifyVolume"],
+    sidecars=[RESIZER],
+    gates={RESIZER: ALL_FAULTS, PROVISIONER: NO_FAULTS},
+)
 def modify(objects: Objects) -> None:
     old, new = objects.attributes_class(iops="3000"), objects.attributes_class(iops="4000")
-    claim = objects.bound_claim(volumeAttributesClassName=old)
+    modify_claim(objects, objects.bound_claim(volumeAttributesClassName=old), new)
+
+
+def modify_claim(objects: Objects, claim: str, new: str) -> None:
     objects.change_claim(claim, volumeAttributesClassName=new)
     objects.wait(
         CLAIM,
@@ -83,3 +128,64 @@ def modify(objects: Objects) -> None:
         "is modified",
         lambda status: status.get("currentVolumeAttributesClassName") == new,
     )
+
+
+@sidecar_workload(
+    {RESIZER: [API]}, driver_flags=["--capability=controller.EXPAND_VOLUME=off", "--role=all"]
+)
+def expand_on_node(objects: Objects) -> None:
+    expand.steps(objects)
+
+
+@sidecar_workload(
+    {RESIZER: [ERRORS, API]},
+    rpcs=["ControllerExpandVolume", "ControllerModifyVolume"],
+    driver_flags=["--capability=node.EXPAND_VOLUME=off"],
+)
+def expand_and_modify(objects: Objects) -> None:
+    """Change a claim's size and its attributes class in one write."""
+    new = objects.attributes_class(iops="4000")
+    claim = objects.bound_claim()
+    objects.change_claim(claim, resources={"requests": _EXPANDED}, volumeAttributesClassName=new)
+    modify_claim(objects, claim, new)
+    _wait_until_expanded(objects, claim)
+
+
+@sidecar_workload({RESIZER: NO_FAULTS})
+def expand_rejected(objects: Objects) -> None:
+    """Recover from a size that the driver refuses by asking for less, and wait out other errors."""
+    claim = objects.bound_claim()
+    too_large = {"capacity_range.required_bytes": f">{_EXPANDED_GIB}Gi"}
+    faults = objects.run.control.faults
+    with faults.add(
+        "ControllerExpandVolume", request=too_large, code="OUT_OF_RANGE", optional=True
+    ):
+        objects.change_claim(claim, resources={"requests": {"storage": "100Gi"}})
+        objects.wait(CLAIM, claim, "is infeasible", lambda status: "Infeasible" in str(status))
+        objects.pause("while the size is too large")
+        expand_claim(objects, claim)
+    for code in ("INTERNAL", "DEADLINE_EXCEEDED"):
+        claim = objects.bound_claim()
+        with rejected(objects, "ControllerExpandVolume", code):
+            objects.change_claim(claim, resources={"requests": _EXPANDED})
+        _finish_expansion(objects, claim)
+
+
+@sidecar_workload({RESIZER: NO_FAULTS})
+def modify_rejected(objects: Objects) -> None:
+    """Leave a class that is missing, invalid or failing, for the old class or another one."""
+    old, new, last = (objects.attributes_class(iops=iops) for iops in ("3000", "4000", "5000"))
+    invalid = objects.attributes_class(unknown="true")
+    claim = objects.bound_claim(volumeAttributesClassName=old)
+    first = objects.bound_claim()
+    for wrong, label in (("missing", "missing"), (invalid, "invalid")):
+        for name in (claim, first):
+            objects.change_claim(name, volumeAttributesClassName=wrong)
+        objects.pause(f"while the class is {label}")
+        objects.change_claim(claim, volumeAttributesClassName=old)
+        objects.change_claim(first, volumeAttributesClassName=None)
+        objects.pause(f"after leaving the {label} class")
+    with rejected(objects, "ControllerModifyVolume", "DEADLINE_EXCEEDED"):
+        objects.change_claim(claim, volumeAttributesClassName=new)
+    for name in (claim, first):
+        modify_claim(objects, name, last)

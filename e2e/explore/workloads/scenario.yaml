@@ -11,3 +11,4 @@ cloud:
     - {id: i-3, type: t, zone: b}
     - {id: i-4, type: t, zone: b}
     - {id: i-small, type: small, zone: a}
+    - {id: i-rack, type: t, zone: b, topology: {example.com/rack: r1}}

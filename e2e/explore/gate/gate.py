@@ -1,0 +1,134 @@
+"""Test one sidecar: run its workloads and faults, and print what the user's build has changed."""
+
+# ruff: noqa: T201 - part of a command-line program
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+
+from cluster.builds.kubernetes_programs import sidecar_names
+from cluster.objects.kinds import Json
+from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, summarize
+from e2e.explore.families.catalog import ERRORS
+from e2e.explore.gate.judge import Judge, Verdict
+from e2e.explore.supervisor.request import Request
+from e2e.explore.supervisor.session import MAX_JOBS, Job, Limits, Session, running_session
+from e2e.explore.supervisor.source_tree import SourceTree
+from mockdriver.message_text import plural, printable
+
+
+def run_gate(request: Request) -> int:
+    """Return the exit code."""
+    request.findings.mkdir(parents=True, exist_ok=True)
+    prefix = f"{request.workloads[0].tested_programs[0]}-{time.strftime('%Y%m%d-%H%M%S')}-"
+    directory = Path(tempfile.mkdtemp(prefix=prefix, dir=request.findings))
+    directory.chmod(0o755)
+    compares = bool(request.programs.own_names())
+    if not compares:
+        print("PROGRAMS supplies no build, so this tests the pinned one.")
+    print(f"Saving the reports in {directory}", flush=True)
+    limits = Limits()
+    with ExitStack() as stack:
+        start = partial(running_session, workloads=request.workloads, limits=limits)
+        own = stack.enter_context(start(request.programs, source=request.source))
+        pinned = Session(own.cluster, request.programs.pinned(), limits)
+        if request.source.rules or not set(request.programs.own_names()) <= set(sidecar_names()):
+            # In a shared cluster, the user's manifests would break the pinned build too.
+            pinned = stack.enter_context(start(request.programs.pinned(), source=SourceTree()))
+        judge = Judge(own.run, pinned.run, compares=compares, excuses=request.uses_known)
+        pool = stack.enter_context(ThreadPoolExecutor(MAX_JOBS))
+        results = [
+            pool.submit(_with_progress, task, limits) for task in _tasks(request, judge, directory)
+        ]
+        verdicts = [own.wait_for(result) for result in results]
+    text = "".join(f"{printable(line)}\n" for line in report_lines(verdicts))
+    (directory / "summary.txt").write_text(text, encoding="utf-8")
+    print(text, end="")
+    return exit_code(verdicts, fails_on_difference=request.fails_on_difference)
+
+
+def _tasks(request: Request, judge: Judge, directory: Path) -> Iterator[Callable[[], Verdict]]:
+    """Yield the work, with the families that take longest first."""
+    for family, workloads in request.families.items():
+        for workload in workloads:
+            options, kinds = request.options(workload.name, family), family.kinds(workload)
+            parts = family.parts if workload.has_snapshots or workload.node_actions else 1
+            for part in range(parts):
+                job = Job(
+                    workload,
+                    family,
+                    directory / workload.name / f"{family.name}-{part + 1}",
+                    options,
+                )
+                yield partial(judge.with_faults, job, list(kinds[part::parts]))
+    for workload in request.workloads:
+        options = request.options(workload.name, ERRORS)
+        yield partial(
+            judge.without_faults,
+            Job(workload, ERRORS, directory / workload.name / "no-faults", options),
+        )
+
+
+def _with_progress(task: Callable[[], Verdict], limits: Limits) -> Verdict:
+    started = time.monotonic()
+    verdict = task()
+    outcome = "FINDING" if verdict.findings else "error" if verdict.error else "passed"
+    if not limits.stop.is_set():
+        name = f"{verdict.job.workload.name}/{verdict.job.directory.name}"
+        seconds = time.monotonic() - started
+        print(
+            f"{name}: {outcome}, {plural(verdict.runs, 'run')} in {seconds:.0f} s\n",
+            end="",
+            flush=True,
+        )
+    return verdict
+
+
+def report_lines(verdicts: Sequence[Verdict]) -> Iterator[str]:
+    """Yield the report, with what fails the gate last."""
+    for verdict in verdicts:
+        for reason, finding in verdict.excused:
+            yield from _finding_lines(f"Not counted, because {reason}", verdict.job, finding)
+    workloads: dict[str, list[str]] = {}
+    for verdict in verdicts:
+        for difference in verdict.differences:
+            workloads.setdefault(difference, []).append(verdict.job.workload.name)
+    for names in dict.fromkeys(map(tuple, workloads.values())):
+        yield from ("", f"DIFFERENCE from the pinned build in {', '.join(names)}:")
+        yield from (f"  {text}" for text, where in workloads.items() if tuple(where) == names)
+    for verdict in verdicts:
+        if verdict.error:
+            yield from ("", f"{verdict.job.title}:", *verdict.error.splitlines())
+        for finding in verdict.findings:
+            yield from _finding_lines("FINDING", verdict.job, finding)
+    runs = sum(verdict.runs for verdict in verdicts)
+    yield from ("", f"{plural(runs, 'run')}, {plural(len(workloads), 'difference')}")
+
+
+def _finding_lines(heading: str, job: Job, finding: Json) -> Iterator[str]:
+    yield from (
+        "",
+        f"{heading}: {job.workload.name}, {', '.join(dict.fromkeys(finding['faults']))}",
+    )
+    yield from (f"  {detail}" for detail in finding["details"])
+    yield f"  saved in:  {finding['directory']}"
+    yield f"  reproduce: {finding['reproduce']}"
+
+
+def exit_code(verdicts: Sequence[Verdict], *, fails_on_difference: bool) -> int:
+    """Print the last lines. A finding takes precedence, because its bug may stop other jobs too."""
+    codes = {verdict.job.title: CANNOT_EXPLORE for verdict in verdicts if verdict.error}
+    codes |= {verdict.job.title: FOUND for verdict in verdicts if verdict.findings}
+    code = summarize(codes)
+    different = [verdict.job.workload.name for verdict in verdicts if verdict.differences]
+    if different:
+        print(f"Differences in: {', '.join(different)}")
+    if FOUND in codes.values():
+        return FOUND
+    return code or (DIFFERENT if different and fails_on_difference else 0)

@@ -1,0 +1,18 @@
+"""Make the driver reject an operation for a while, as it does for a wrong request or a quota."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from e2e.explore.workloads.objects import Objects
+from mockdriver.client.names_of_rpcs import CodeName, RpcName
+
+
+@contextmanager
+def rejected(objects: Objects, rpc: RpcName, code: CodeName) -> Iterator[None]:
+    """Fail the RPC that the block asks for, until the sidecar has had time to report the error."""
+    with objects.run.control.faults.add(rpc, code=code, optional=True) as fault:
+        yield
+        objects.run.patience.wait_until(lambda: fault.acted, f"a call of {rpc}")
+        objects.pause(f"while {rpc} returns {code}")

@@ -1,0 +1,125 @@
+"""How --component tells a regression from a race, and a difference from noise."""
+
+import itertools
+import json
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from e2e.explore.families.catalog import ERRORS
+from e2e.explore.gate.comparison import differences
+from e2e.explore.gate.gate import exit_code
+from e2e.explore.gate.judge import Judge, Verdict
+from e2e.explore.run import facts
+from e2e.explore.supervisor.session import Job
+from e2e.explore.verdicts import sidecar_checks
+from e2e.explore.workloads.catalog import WORKLOADS
+
+FAULT, LEAK, EXIT = "CreateVolume:1:lost", "leak CreateVolume", "reported exited/csi-provisioner"
+STALL = "the workload fails without faults"
+
+
+@pytest.fixture
+def job(tmp_path):
+    return Job(WORKLOADS["provision"], ERRORS, tmp_path, ["--reproduce-as=make {}"])
+
+
+def build(problems):
+    """Return a build whose successive runs have these problems, and then none."""
+    runs = itertools.chain(problems, itertools.repeat(None))
+
+    def run(job):
+        count = int(dict(option.split("=", 1) for option in job.options).get("--repeat", 1))
+        seen = list(filter(None, itertools.islice(runs, count)))
+        findings = [
+            {
+                "faults": [FAULT],
+                "new": [each],
+                "confirmed": False,
+                "frequency": {FAULT: {"seen": seen.count(each)}},
+            }
+            for each in set(seen)
+        ]
+        error = STALL if STALL in seen else ""
+        job.directory.mkdir(parents=True, exist_ok=True)
+        job.report.write_text(error)
+        job.output.write_text(json.dumps({"runs": [FAULT], "findings": findings, "error": error}))
+        return 2 if error else int(bool(seen))
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("own", "pinned", "code"),
+    [
+        pytest.param([], [LEAK] * 9, 0, id="a fix"),
+        pytest.param([LEAK] * 9, [], 1, id="a regression"),
+        pytest.param([LEAK] * 9, [EXIT] * 9, 1, id="a regression beside another bug"),
+        pytest.param([LEAK] * 9, [None] * 7 + [LEAK], 0, id="a race of the pinned build"),
+        pytest.param([LEAK, None, LEAK], [], 0, id="a rare race"),
+        pytest.param([EXIT], [], 1, id="one crash"),
+        pytest.param([EXIT], [EXIT], 0, id="a crash of both builds"),
+        pytest.param([STALL], [], 0, id="a race in the first run"),
+        pytest.param([STALL] * 9, [], 1, id="a broken workload"),
+        pytest.param([STALL] * 9, [STALL] * 9, 2, id="a broken setup"),
+    ],
+)
+def test_only_what_the_build_causes_is_a_finding(job, own, pinned, code):
+    judge = Judge(build(own), build(pinned), compares=True, excuses=True)
+
+    assert exit_code([judge.with_faults(job, ["lost"])], fails_on_difference=False) == code
+
+
+@pytest.mark.parametrize(("fails", "code"), [(False, 0), (True, 3)])
+def test_difference_fails_only_on_request(job, capsys, fails, code):
+    assert exit_code([Verdict(job, differences=["+ a"])], fails_on_difference=fails) == code
+    assert "Differences in: provision" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("fact", "own", "pinned", "signs"),
+    [
+        ("object a", 6, 0, "+"),
+        ("object a", 0, 6, "-"),
+        ("object a", 5, 0, ""),
+        ("object a", 6, 1, ""),
+        ("request a", 3, 6, "-"),
+        ("request a", 2, 0, ""),
+        ("request a", 0, 5, ""),
+    ],
+)
+def test_fact_that_depends_on_timing_is_no_difference(fact, own, pinned, signs):
+    runs = ([{fact}] * count + [set()] * (6 - count) for count in (own, pinned))
+
+    assert differences(*runs) == [f"{sign} {fact}" for sign in signs]
+
+
+def test_facts_keep_sizes_but_not_ids_or_times():
+    item = {"id": "vol-1a2b3c-00000007", "class": "mock-12", "size": 2**30, "creationTime": 5}
+
+    found = [facts.without_ids(fact, "mock-12") for fact in facts.flatten("v", item)]
+
+    assert found == [
+        'v.id = "vol-ID"',
+        'v.class = "mock"',
+        "v.size = 1073741824",
+        "v.creationTime is set",
+    ]
+
+
+@pytest.mark.parametrize(("seconds", "count"), [(5, 3), (100, 0)])
+def test_repeats_are_a_loop_only_in_a_short_time(seconds, count):
+    logs = {"csi-resizer": b"I1227 1 controller.go:12] syncing\n" * 2000}
+    requests = {"csi-resizer PATCH /a": 200, "kubelet PATCH /b": 200}
+    calls = [SimpleNamespace(rpc="ControllerExpandVolume", request={})] * 60
+
+    found = sidecar_checks.repetitions(logs, requests, calls, seconds)
+
+    assert [name for name, _ in found] == ["csi-resizer"] * count
+
+
+def test_modified_cache_is_reported_with_its_kind():
+    logs = {Path("csi-resizer.log"): b"panic: cache *v1.PersistentVolume modified\n"}
+
+    assert sidecar_checks.mutated_caches(logs) == {"csi-resizer": "PersistentVolume"}
