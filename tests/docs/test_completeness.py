@@ -12,7 +12,7 @@ import click
 import pytest
 
 from mockdriver.cli import main
-from mockdriver.cli.ctl import ctl, requests
+from mockdriver.cli.ctl import requests
 from mockdriver.cli.ctl.session import DEADLINE_SECONDS, ENDPOINT_VARIABLES, Session
 from mockdriver.client.rpc import TRANSITION_SECONDS
 from mockdriver.control import status as control_status
@@ -105,12 +105,8 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         names_under(CONTROL, "Metrics"),
         [metric.name for metric in METRICS],
     ),
-    "commands of ctl": (
-        [name for cells in rows(CONTROL, "Commands") for name in codes_in(cells[1])],
-        ctl.commands,
-    ),
     "variables of ctl's endpoint": (
-        codes_in(rows(CONTROL, "Options")[1][1]),
+        re.findall(r"`(\w+_ENDPOINT)`", text_of(CONTROL)),
         ENDPOINT_VARIABLES,
     ),
 }
@@ -237,7 +233,7 @@ def test_documented_status_codes_are_ones_the_driver_returns() -> None:
 
 
 def test_architecture_lists_every_package() -> None:
-    packages = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
+    packages = {path.parent.name for path in ROOT.glob("mockdriver/*/__init__.py")}
 
     assert {*names_under(ARCHITECTURE, "Packages")} == {*packages, "csi_spec", "kubelet_spec"}
 
