@@ -9,12 +9,13 @@
   problems: [leak CreateVolume]
   reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
-# The pod is the newest object, so its claim is a source.
+# The pod is the newest object, so its claim is a source. The workload fails, except on bare nodes.
 - workload: topology
   faults:
     - CreateVolume:1:delete-sources-and-kill-after
     - CreateVolume:1:delete-sources-and-kill-timeout
-  problems: [unreturned-id CreateVolume]
+  problems: [unreturned-id CreateVolume, leak CreateVolume]
+  intermittent: true
   reason: docs/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
 - workload: many

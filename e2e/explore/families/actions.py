@@ -184,11 +184,13 @@ class Actions(Family):
     help = f"inject no errors, but act while each call is held: {', '.join(ACTIONS)}"
     # This keeps a sidecar from giving up on a held call while a slow action runs.
     sidecar_flags = ("--timeout=2m",)
-    parts = 3
     runs_per_call = 3  # An action runs before a call, after it, and after a timeout.
 
     def actions(self, workload: Workload) -> Sequence[str]:
         return [*GENERAL_ACTIONS, *workload.node_actions]
+
+    def parts(self, workload: Workload) -> int:
+        return 3
 
     def after_driver(self, environment: DriverEnvironment) -> None:
         """Connect the sidecars to the driver through a socket that an action can close."""

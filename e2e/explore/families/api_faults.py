@@ -40,10 +40,12 @@ class ApiFaults(Family):
     help = (
         "delay or expire each watch of a component, and make each write fail, time out or conflict"
     )
-    parts = 3
 
     def custom_kinds(self, workload: Workload) -> Sequence[str]:
         return KINDS
+
+    def parts(self, workload: Workload) -> int:
+        return 3 if workload.has_snapshots else 1  # A snapshot takes many writes.
 
     def before_driver(self, cluster: Cluster, environment: DriverEnvironment) -> None:
         environment.proxy_kubelets(api_proxy.port(environment.directory))

@@ -22,8 +22,6 @@ class Family:
     min_patience_seconds = 0
     runs_per_call = 0
     """How many runs one kind of fault makes for each CSI call."""
-    parts = 1
-    """Among how many concurrent jobs --component divides the kinds of a long workload."""
     is_exclusive = False
     """Whether the faults hit a controller that the cluster's workloads share."""
 
@@ -43,6 +41,10 @@ class Family:
     def actions(self, workload: Workload) -> Sequence[str]:
         """Return the actions that run while a call is held."""
         return ()
+
+    def parts(self, workload: Workload) -> int:
+        """Return among how many concurrent jobs --component divides a workload's kinds."""
+        return 1
 
     def faulted_components(self, workload: Workload, rpcs: Sequence[str]) -> list[str]:
         """Return the components that get API and startup faults: those that call one of `rpcs`.

@@ -58,7 +58,7 @@ def _tasks(request: Request, judge: Judge, directory: Path) -> Iterator[Callable
     for family, workloads in request.families.items():
         for workload in workloads:
             options, kinds = request.options(workload.name, family), family.kinds(workload)
-            parts = family.parts if workload.has_snapshots or workload.node_actions else 1
+            parts = family.parts(workload)
             for part in range(parts):
                 job = Job(
                     workload,

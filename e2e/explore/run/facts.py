@@ -10,6 +10,7 @@ import os
 import re
 import time
 import uuid
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -52,6 +53,12 @@ def finish(run: CurrentRun, api_requests: Iterable[str]) -> None:
     for call in run.all_calls():
         if not _POLLING_RPCS.search(call.rpc):
             _note(run, flatten(f"request {call.rpc}", call.request))
+    done = Counter(
+        (call.rpc, str(sorted(flatten("", call.request))))
+        for call in run.calls()
+        if call.code == "OK"
+    )
+    _note(run, (f"repeat of a successful {rpc}" for (rpc, _), count in done.items() if count > 1))
     writes = [key for key in api_requests if " GET " not in key and CAPACITY.plural not in key]
     _note(run, (f"write {key}" for key in writes))
     _note(run, _warnings(run))

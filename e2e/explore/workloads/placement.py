@@ -91,6 +91,14 @@ def strict_topology(objects: Objects) -> None:
     allowed_topologies.steps(objects)
 
 
+@sidecar_workload({PROVISIONER: NO_FAULTS}, nodes=["i-1", "i-3"])
+def missing_plugin(objects: Objects) -> None:
+    """Provision while a node still has its labels, but no longer the driver."""
+    objects.api.patch(CSI_NODE, list(objects.run.nodes.values())[-1], {"spec": {"drivers": []}})
+    objects.pause("without a node's plugin")
+    allowed_topologies.steps(objects)
+
+
 @sidecar_workload(
     {PROVISIONER: [ERRORS]}, rpcs=["CreateVolume"], nodes=["i-1", "i-rack"], max_calls=1
 )

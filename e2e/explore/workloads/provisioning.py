@@ -61,7 +61,7 @@ def snapshot_source(name: str) -> Json:
 
 @sidecar_workload({PROVISIONER: [API]})
 def retain(objects: Objects) -> None:
-    """Delete a claim whose class retains the volume."""
+    """Delete a claim whose class retains the volume, and bind the volume to another."""
     objects.use_class(STORAGE_CLASS, "retain", reclaimPolicy="Retain")
     claim = objects.bound_claim()
     volume = objects.volume_of(claim)["metadata"]["name"]
@@ -69,6 +69,9 @@ def retain(objects: Objects) -> None:
     objects.pause("after the claim's deletion")
     is_deleted = any(call.rpc == "DeleteVolume" for call in objects.run.calls())
     objects.expect("retained", not is_deleted, f"the disk of {volume} was deleted")
+    objects.api.patch(VOLUME, volume, {"spec": {"claimRef": None}})
+    objects.wait(VOLUME, volume, "is available", lambda status: status["phase"] == "Available")
+    objects.bound_claim(volumeName=volume)
 
 
 @sidecar_workload({PROVISIONER: [ERRORS], ATTACHER: NO_FAULTS}, rpcs=["DeleteVolume"])

@@ -12,7 +12,7 @@ from mockdriver.client.names_of_rpcs import CodeName, RpcName
 @contextmanager
 def rejected(objects: Objects, rpc: RpcName, code: CodeName) -> Iterator[None]:
     """Fail the RPC that the block asks for, until the sidecar has had time to report the error."""
-    with objects.run.control.faults.add(rpc, code=code, optional=True) as fault:
+    with objects.run.control.faults.add(rpc, code=code, message="rejected", optional=True) as fault:
         yield
         objects.run.patience.wait_until(lambda: fault.acted, f"a call of {rpc}")
         objects.pause(f"while {rpc} returns {code}")

@@ -158,7 +158,11 @@ def expand_rejected(objects: Objects) -> None:
     too_large = {"capacity_range.required_bytes": f">{_EXPANDED_GIB}Gi"}
     faults = objects.run.control.faults
     with faults.add(
-        "ControllerExpandVolume", request=too_large, code="OUT_OF_RANGE", optional=True
+        "ControllerExpandVolume",
+        request=too_large,
+        code="OUT_OF_RANGE",
+        message="too large",
+        optional=True,
     ):
         objects.change_claim(claim, resources={"requests": {"storage": "100Gi"}})
         objects.wait(CLAIM, claim, "is infeasible", lambda status: "Infeasible" in str(status))
@@ -189,3 +193,17 @@ def modify_rejected(objects: Objects) -> None:
         objects.change_claim(claim, volumeAttributesClassName=new)
     for name in (claim, first):
         modify_claim(objects, name, last)
+
+
+@sidecar_workload(
+    {RESIZER: NO_FAULTS},
+    driver_flags=[
+        "--role=all",
+        *(
+            f"--capability={name}=off"
+            for name in ("controller.EXPAND_VOLUME", "node.EXPAND_VOLUME", "ONLINE")
+        ),
+    ],
+)
+def modify_only(objects: Objects) -> None:
+    modify.steps(objects)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from cluster.objects.kinds import (
+    CLAIM,
     GROUP_CLASS,
     SECRET,
     SNAPSHOT_CLASS,
@@ -28,6 +29,7 @@ from e2e.explore.workloads.objects import Objects
 from e2e.explore.workloads.placement import CAPACITY_FLAGS
 from e2e.explore.workloads.resizing import expand_claim, modify_claim
 from e2e.explore.workloads.snapshots import take_both
+from mockdriver.explore import cloud_changes
 
 EVERY_SIDECAR = dict.fromkeys((ATTACHER, PROVISIONER, RESIZER, SNAPSHOTTER), NO_FAULTS)
 
@@ -123,6 +125,13 @@ def secrets(objects: Objects) -> None:
     use_volume(objects)
 
 
+@sidecar_workload({SNAPSHOTTER: NO_FAULTS})
+def slow_snapshots(objects: Objects) -> None:
+    """Take snapshots that the sidecar must poll, with Secrets."""
+    objects.enter_context(cloud_changes.slow_snapshots(objects.run.control))
+    secrets.steps(objects)
+
+
 @sidecar_workload(EVERY_SIDECAR, adapts=True)
 def deleted_classes(objects: Objects) -> None:
     """Delete the classes that name the Secrets, before the volume and the snapshots."""
@@ -179,7 +188,14 @@ def flags(objects: Objects) -> None:
 
 @sidecar_workload(EVERY_SIDECAR, adapts=True, driver_flags=_without(_OPTIONAL_CAPABILITIES))
 def minimal_driver(objects: Objects) -> None:
-    use_volume(objects)
+    """Use a volume, and then ask for operations that the driver lacks."""
+    attributes = objects.attributes_class(iops="4000")
+    claim = use_volume(objects)
+    objects.claim(dataSource={"kind": CLAIM.name, "name": claim})
+    objects.claim(volumeAttributesClassName=attributes)
+    objects.change_claim(claim, volumeAttributesClassName=attributes)
+    objects.pause("with unsupported requests")
+    objects.change_claim(claim, volumeAttributesClassName=None)
 
 
 @sidecar_workload(
