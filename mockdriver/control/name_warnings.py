@@ -1,7 +1,8 @@
 """Warns about names and conditions in faults and call filters that match nothing.
 
 A misspelled name makes a `never` assertion pass and keeps a fault from firing. It is not an error,
-because the resource may be created later, or be unknown on purpose.
+because the resource may be created later, or be unknown on purpose. A node that `auto_join` may
+still admit is judged when the test ends, like a fault that has yet to fire.
 """
 
 from __future__ import annotations
@@ -36,6 +37,8 @@ _LOGGED_RPCS = ("CreateFault", "UpdateFault", "ExpectCalls", "CountCalls", "Wait
 ListCalls is not among them, because the dashboard sends it while the user is still typing a name.
 """
 
+_MAX_AWAITED_NODES = 1_000
+
 _TABLES: Mapping[str, Callable[[Store], Any]] = {
     NODE: lambda store: (store.instances, store.removed_instances),
     VOLUME: lambda store: (store.disks, store.removed_disks),
@@ -48,16 +51,31 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
     """Warn about each condition that matches nothing, if the response has a `warnings` field."""
     if not hasattr(response, "warnings"):
         return
+    if rpc == "CheckFaults" and not request.added_only:
+        response.warnings.extend(state.awaited_nodes.copy())
+    if rpc == "CheckFaults" and request.forget:
+        state.awaited_nodes.clear()
     for path, problem in _problems(rpc, request, state):
         where = format_path(path)
         warning = f"{where}: {problem}"
-        response.warnings.append(warning)
         if isinstance(problem, _Unknown) and hasattr(response, "unknown_names"):
             response.unknown_names.add(
                 warning=warning, path=where, kind=problem.kind, name=problem.name
             )
+        if isinstance(problem, _Unknown) and problem.may_join:
+            if len(state.awaited_nodes) < _MAX_AWAITED_NODES:
+                state.awaited_nodes[warning] = problem.name
+            continue
+        response.warnings.append(warning)
         if rpc in _LOGGED_RPCS:
             _log.warning("%s: %s", rpc, warning)
+
+
+def drop_joined_nodes(state: ServerState) -> None:
+    """Update `awaited_nodes`, before they are reported or the cloud is replaced."""
+    for warning, node in state.awaited_nodes.copy().items():
+        if _known_names_if_unmatched(NODE, node, state) is None:
+            state.awaited_nodes.pop(warning, None)
 
 
 class _Unknown(NamedTuple):
@@ -66,6 +84,7 @@ class _Unknown(NamedTuple):
     kind: str
     name: str
     text: str
+    may_join: bool = False
 
     def __str__(self) -> str:
         return self.text
@@ -74,10 +93,13 @@ class _Unknown(NamedTuple):
 def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path, object]]:
     for path, selector in [((), request)] if rpc == "ListMounts" else selectors(request):
         for field, kind, name in _references(selector):
-            if path == ("fault",) and kind == NODE and state.driver.joining.may_join(name):
-                continue  # A fault is about future calls, and warns later if it never fires.
-            if (known := _known_names_if_unmatched(kind, name, state)) is not None:
+            if (known := _known_names_if_unmatched(kind, name, state)) is None:
+                continue
+            if kind != NODE or not state.driver.joining.may_join(name):
                 yield (*path, *field), _Unknown(kind, name, unknown_name(kind, name, known))
+            elif path != ("fault",):  # A fault that never fires has its own warning.
+                text = f"node {quoted(name)} matches auto_join, but never joined"
+                yield (*path, *field), _Unknown(kind, name, text, may_join=True)
         for warning in unmatchable(selector):
             if not _has_matched(selector, warning.path, state):
                 yield (*path, *warning.path), warning.text

@@ -19,7 +19,7 @@ from mockdriver.control.diagnostics.service import DiagnosticsService
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
-from mockdriver.control.name_warnings import add_warnings
+from mockdriver.control.name_warnings import add_warnings, drop_joined_nodes
 from mockdriver.control.restart_gaps import add_restart_gap
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
@@ -85,6 +85,8 @@ class ControlServices:
             return self._stream(method(request, caller))
         if service == "Cloud" and not rpc.startswith(("Get", "List")):
             self._state.checks.rules.store()  # The cloud will no longer show what the CO was told.
+        if rpc in ("CheckFaults", "Reset", "LoadScenario", "RestoreSnapshot"):
+            drop_joined_nodes(self._state)
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
         with self._admit("wait") if waits else nullcontext():
             response = self._changes.record(service, rpc, request, lambda: method(request, caller))

@@ -48,7 +48,7 @@ def run(session: StorySession, step: Step) -> Outcome:
             warnings += _ambiguous_name_warnings(session, request, written)
         # The reader has checked a fault, and its unknown names are reported if it never fires.
         if verb not in _FAULT_VERBS:
-            warnings += _server_warnings(session, response)
+            warnings += _server_warnings(session, step, response)
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
             outcome = _with_result(outcome, "count_calls", count)
@@ -140,7 +140,7 @@ def _count_calls(
     return int(session.control("list_calls", filter=variant, limit=1).total)
 
 
-def _server_warnings(session: StorySession, response: Any) -> list[str]:
+def _server_warnings(session: StorySession, step: Step, response: Any) -> list[str]:
     """Return a response's warnings, with suggestions from the story's volume and snapshot names.
 
     The server cannot suggest those names, because only the player resolves them.
@@ -148,7 +148,9 @@ def _server_warnings(session: StorySession, response: Any) -> list[str]:
     warnings = {text: text for text in getattr(response, "warnings", ())}
     for unknown in getattr(response, "unknown_names", ()):
         known = [name for name in session.names.known(unknown.kind) if name != unknown.name]
-        if unknown.kind == NODE and unknown.name in session.reported_nodes:
+        if unknown.warning not in response.warnings:
+            session.postponed.setdefault(unknown.warning, step)
+        elif unknown.kind == NODE and unknown.name in session.reported_nodes:
             del warnings[unknown.warning]
         elif nearest(unknown.name, known):
             problem = unknown_name(unknown.kind, unknown.name, known)

@@ -26,8 +26,6 @@ _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 
 _STEP_PATH = re.compile(r"story\[([0-9]+)\]", re.IGNORECASE)
 
-_JOINING_VERBS = ("register", "refresh", "node_info", "publish")
-
 
 @dataclass(frozen=True)
 class StepResult:
@@ -66,9 +64,6 @@ def play(
             for warning in loaded.warnings
             if isinstance(warning.text, UnknownName)
         )
-        if loaded.instance_template is not None and loaded.instance_template.auto_join:
-            joining = (step for step in loaded.story if step.verb in _JOINING_VERBS)
-            session.reported_nodes.update(step.arguments.node for step in joining)
         for index, step in enumerate(loaded.story):
             outcome, cloud_calls, problems = _play_step(session, step)
             warnings = file_warnings.get(index, [])
@@ -77,6 +72,7 @@ def play(
             warnings += [session.diagnostic(step, text) for text in dict.fromkeys(outcome.warnings)]
             if index == len(loaded.story) - 1:
                 warnings += session.faults.never_fired()
+                warnings += session.never_joined()
             if strict:
                 problems += [f"warning: {warning}" for warning in warnings]
             yield StepResult(

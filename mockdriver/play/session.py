@@ -48,7 +48,9 @@ class StorySession:
         self.names = Names(self.control)
         self.faults = StoryFaults(self.control, self.names)
         self.reported_nodes: set[str] = set()
-        """The unknown nodes that the file's own warnings name, or that a step will make join."""
+        """The unknown nodes that the file's own warnings already name."""
+        self.postponed: dict[str, Step] = {}
+        """The step of each warning that applies only if its node never joins."""
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
         """Maps a step's name to the journal's latest sequence number at the end of that step."""
@@ -96,6 +98,10 @@ class StorySession:
 
     def diagnostic(self, step: Step, text: str) -> Diagnostic:
         return Diagnostic(self._file, (step.line, step.column), step.path, text)
+
+    def never_joined(self) -> list[Diagnostic]:
+        due = self.control("check_faults").warnings if self.postponed else ()
+        return [self.diagnostic(step, text) for text, step in self.postponed.items() if text in due]
 
     # ---------------------------------------------------------------------------------- named steps
 

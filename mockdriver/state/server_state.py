@@ -120,6 +120,8 @@ class ServerState:
         self._switch_callbacks: list[SwitchCallback] = []
         self._changing = runtime.lock()
         self._joining = runtime.lock()
+        self.awaited_nodes: dict[str, str] = {}
+        """The nodes that filters have named before they joined, by the warning if they never do."""
         self._local_nodes: list[str] = []
         self._missed_nodes: set[str] = set()
         self._initial = self._snapshot()
@@ -252,6 +254,7 @@ class ServerState:
         else:
             kept = self._load(loaded, gone)
         self.faults.check_unfired(forget=True)
+        self.awaited_nodes.clear()
         self.journal.clear()
         with self.cloud.core as store:
             if not self.cloud.core.run_id:  # With a seed, every test must get the same IDs.

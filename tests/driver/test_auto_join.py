@@ -191,6 +191,29 @@ def test_node_that_never_joined_is_unknown_except_to_a_fault():
     assert driver.control("Journal.VerifyRules").reported_warnings == {"unknown-node": 1}
 
 
+@pytest.mark.parametrize("joins", [True, False])
+@pytest.mark.parametrize("is_reset", [True, False])
+def test_filter_warns_at_the_end_of_the_test_unless_its_node_has_joined(joins, is_reset):
+    driver = autoscaled()
+    for node in "kwok-1", "kwok-1*":
+        early = driver.control("Journal.ExpectCalls", filter={"node_id": node}, never=True)
+        assert (early.met, early.warnings) == (True, [])
+    driver.controller_info("kwok-1" if joins else "kwok-2")
+    if is_reset:
+        driver.control("State.Reset")
+
+    warnings = driver.control("Faults.CheckFaults", forget=True).warnings
+    assert ["never joined" in text for text in warnings] == ([] if joins else [True, True])
+    assert not driver.control("Faults.CheckFaults").warnings
+
+
+def test_node_that_never_joined_does_not_affect_the_next_test():
+    driver = autoscaled()
+    driver.control("Journal.CountCalls", filter={"node_id": "kwok-1"})
+    driver.control("State.Reset", next_test={"last_sequence": -1})
+    assert not driver.control("Faults.CheckFaults").warnings
+
+
 def test_export_keeps_the_joined_nodes_and_the_removed_ones():
     driver = autoscaled()
     for number in range(4):

@@ -49,3 +49,17 @@ def test_steps_can_name_a_node_that_joins_at_its_first_call():
         instance_template: {auto_join: ["kwok-*"]}
         """,
     )
+
+
+def test_only_the_step_whose_node_never_joins_gets_a_warning():
+    story = load_story(
+        """
+        - calls: {node_id: kwok-1, never: true}
+        - calls: {node_id: kwok-01, never: true}
+        - call: {rpc: ControllerGetNodeInfo, request: {node_id: kwok-1}}
+        """,
+        "instance_template: {auto_join: kwok-*}",
+    )
+    [warning] = (item for result in play(story) for item in result.warnings)
+    assert warning.path == story.story[1].path
+    assert '"kwok-01" matches auto_join, but never joined' in warning.text
