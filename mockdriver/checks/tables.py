@@ -40,7 +40,11 @@ class BoundedDict(OrderedDict[_Key, _Value]):
 
 
 Tables = Mapping[str, BoundedDict[Any, Any]]
-"""Tables by name. The names, keys and values are part of the state file's format."""
+"""Tables by name. A state file stores their names, keys and values.
+
+A release that cannot read a row drops all tables, and VerifyRules warns about the restart. To
+change the meaning of a table, rename it.
+"""
 
 Row = tuple[str, Any]
 """The name of a table, and a key in it."""

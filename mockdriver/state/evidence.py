@@ -86,13 +86,20 @@ def write_file(directory: Path, name: str, record: object) -> None:
         file.truncate()
 
 
-def read_row(tables: Tables, kind: str, key_text: str, text: str) -> Row:
-    """Add a record of the state file to its table."""
-    name = kind.removeprefix(TABLE_PREFIX)
-    key_type, value_type = get_args(tables[name].__orig_class__)
-    key = deserialize(key_type, key_text)
-    tables[name][key] = deserialize(value_type, text) if text else None
-    return name, key
+def read_rows(tables: Tables, records: Mapping[Key, str]) -> list[Row] | None:
+    """Fill the tables from a state file, or return None if it has another version's tables."""
+    rows = {}
+    try:
+        for (kind, key_text), text in records.items():
+            if (name := kind.removeprefix(TABLE_PREFIX)) != kind:
+                key_type, value_type = get_args(tables[name].__orig_class__)
+                key = deserialize(key_type, str(key_text))
+                rows[name, key] = deserialize(value_type, text) if text else None
+    except (KeyError, TypeError, ValueError):
+        return None
+    for (name, key), value in rows.items():
+        tables[name][key] = value
+    return list(rows)
 
 
 def row_record(tables: Tables, name: str, key: object) -> tuple[Key, str | None]:

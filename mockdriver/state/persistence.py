@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -50,7 +50,7 @@ _CLEARED: Key = ("process", "cleared")
 """The record of where the leak check starts. Files from older releases lack it."""
 
 _TABLES_START: Key = ("process", "tables_start")
-"""The record of the last call that an older release served, without storing the rules' tables."""
+"""The record of the last call that the rules' tables lack, because another release served it."""
 
 _EVIDENCE = "evidence"
 """The kind of the records of `evidence.py`. Files from older releases lack them."""
@@ -100,8 +100,8 @@ class StatePersister:
         self._starts = 0
         self._cleared: _Cleared | None = None
         self._origins: dict[Resource, int] = {}
-        self._evidence: dict[str, object] = {}
-        self._rows: list[Row] = []
+        self._evidence: dict[str, Any] = {}
+        self._rows = evidence.read_rows(state.checks.rules.tables(), self._file.records)
         if not self.is_new:
             try:
                 self._mounted = self._read_mounts()
@@ -115,7 +115,6 @@ class StatePersister:
         store, tables = self._written, self._written.tables_by_kind
         unacknowledged, discarded = [], Discarded()
         self._starts = int(self._file.records.get(_STARTS, 1))
-        rule_tables = self._state.checks.rules.tables()
         for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
                 self._state.agents.apply(
@@ -132,15 +131,11 @@ class StatePersister:
             elif kind == _EVIDENCE:
                 name = str(position)
                 self._evidence[name] = deserialize(evidence.RECORD_TYPES[name], text)
-            elif kind.startswith(evidence.TABLE_PREFIX):
-                self._rows.append(evidence.read_row(rule_tables, kind, str(position), text))
             elif kind == UNACKNOWLEDGED:
                 unacknowledged.append(int(position))
-            elif kind not in _MOUNT_TYPES and (kind, position) not in (
-                _STARTS,
-                _HAS_LEDGER,
-                _TABLES_START,
-            ):
+            elif (kind, position) in (_STARTS, _HAS_LEDGER, _TABLES_START):
+                continue
+            elif kind not in _MOUNT_TYPES and not kind.startswith(evidence.TABLE_PREFIX):
                 record, sequence = _split_origin(tables[kind].type, text)
                 tables[kind].replace(int(position), record)
                 if sequence and (resource := cloud_resource(record)):
@@ -202,6 +197,11 @@ class StatePersister:
             for path, entry in published.items():
                 current |= self._mount_record(node_id, "published", path, entry)
         stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]
+        if self._rows is None:  # Start with empty tables, and make VerifyRules warn.
+            stale += [key for key in self._file.records if key[0].startswith(evidence.TABLE_PREFIX)]
+            self._file.records.pop(_TABLES_START, None)
+            if summary := self._evidence.get(evidence.CALLS):
+                self._evidence[evidence.CALLS] = replace(summary, lost_findings=summary.rpcs)
         # This comes first, so that a file with a record of its start also has a summary.
         evidence.keep_evidence(
             self._state,
@@ -211,7 +211,7 @@ class StatePersister:
         )
         tables_start = self._file.records.get(_TABLES_START, str(self._state.journal.sequence))
         self._file.write(current | dict.fromkeys(stale) | {_TABLES_START: tables_start})
-        stored = StoredTables(self._rows, self._persist_rows, self._state.runtime.lock())
+        stored = StoredTables(self._rows or (), self._persist_rows, self._state.runtime.lock())
         self._state.checks.rules.resume(stored, int(tables_start))
         self._file.records.clear()
         mounts.persist = self._persist_mount

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.state.state_file import StateFile
 from tests.checks.orchestrator import RestartingOrchestrator
 from tests.driver.small_driver import assert_ok
 from tests.requests import CAPABILITY
@@ -129,6 +130,32 @@ def test_names_of_the_stored_tables_do_not_change(tmp_path):
             "capacities",
         ),
     }
+
+
+@pytest.mark.parametrize(
+    "record",
+    [{("rules/renamed", '"a"'): "1"}, {("rules/limits", '"i-1"'): '{"new_field": 1}'}],
+    ids=["table", "field"],
+)
+def test_tables_of_another_version_cost_only_a_warning(tmp_path, record):
+    co = RestartingOrchestrator(tmp_path / "db")
+    id = assert_ok(co.create_volume()).volume.volume_id
+    co.send("ControllerGetNodeInfo", node_id="i-1")
+    file = StateFile(co.control_server.crash(), co.state.runtime.lock())
+    file.open()
+    file.write(record)
+    file.close()
+
+    co.resume(file.path.rename(tmp_path / "upgraded"))
+    co.kill_and_restart()
+    assert co.control("GetDisk", id=id).id == id
+    assert "CreateVolume" in co.control("Journal.VerifyRules").restart_gap
+
+    co.control("Journal.ClearCalls")
+    assert_ok(co.send("DeleteVolume", volume_id=id))
+    co.kill_and_restart()
+    verdict = co.control("Journal.VerifyRules")
+    assert (verdict.met, verdict.warnings) == (True, [])
 
 
 def test_reset_removes_what_the_checks_have_stored(tmp_path):
