@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
@@ -12,7 +11,7 @@ import click
 from mockdriver.deprecated import forward_names
 from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import TcpAddress, parse_host_port
-from mockdriver.message_text import printable, quoted
+from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed
 
 forward_names(globals())
@@ -57,17 +56,6 @@ class GroupedCommand(click.Command):
     ) -> None:
         super().__init__(*arguments, **settings)
         self.groups = groups
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments, and suggest --scenario for one that the command does not take."""
-        if ctx.allow_extra_args or not any("--scenario" in item.opts for item in self.params):
-            return super().parse_args(ctx, args)
-        ctx.allow_extra_args = True
-        extra = super().parse_args(ctx, args)
-        if extra and not ctx.resilient_parsing:
-            argument = printable(shlex.quote(extra[0]))
-            ctx.fail(f"unexpected extra argument {argument}; did you mean --scenario {argument}?")
-        return extra
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         rows = {

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from mockdriver.cli.options import GroupedCommand
+from mockdriver.message_text import printable
 
 EQUIVALENTS = {
     ("attach-limit", "maxvolumespernode"): "the scenario key cloud.instance_types.NAME.slots",
@@ -27,12 +30,13 @@ EQUIVALENTS = {
 
 
 class CommandWithHints(GroupedCommand):
-    """A command that rejects another mock's flags by naming their equivalents."""
+    """A command that names the equivalent of another mock's flag, or of an extra argument."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         flags = [word.partition("=")[0] for word in args if word.startswith("-")]
+        ctx.allow_extra_args = True
         try:
-            return super().parse_args(ctx, args)
+            extra = super().parse_args(ctx, args)
         except click.NoSuchOption:
             if hints := [
                 f"{flag} is an option of another mock driver; use {equivalent}"
@@ -42,3 +46,7 @@ class CommandWithHints(GroupedCommand):
             ]:
                 ctx.fail("\n".join(hints))
             raise
+        if extra and not ctx.resilient_parsing:
+            argument = printable(shlex.quote(extra[0]))
+            ctx.fail(f"unexpected extra argument {argument}; did you mean --scenario {argument}?")
+        return extra
