@@ -47,11 +47,13 @@ class VerdictRpcs:
         tallies += self._optional_findings(_enabled(request))
         if Deviation.DELETE_BEFORE_UNSTAGE in _tolerated(request):
             tallies += self._state.checks.rules.due_unstages()
+        gap = ""
         if after := validate(Mark, request.after, "after"):
-            tallies = [item for item in tallies if item.sequence > after]
-            tallies += self._journal.repeated_since(after)
+            tallies, gap = self._findings_since(after, tallies)
             calls = min(calls, max(0, self._journal.sequence - after))
-        reported = merge(reported_findings(request, tallies))
+        findings = reported_findings(request, tallies)
+        occurrences = (message(pb.Occurrence, item, name=item.rule) for item in findings)
+        reported = merge(findings)
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
@@ -61,12 +63,13 @@ class VerdictRpcs:
             violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
             warnings=[
                 *map(str, hazards),
-                *filter(None, [self._journal.outside_window(after)]),
+                *([gap] if gap else []),
                 *([] if self._has_calls() else ["no calls were checked"]),
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
-            occurrences=self._occurrences(request, tallies),
+            occurrences=while_fitting(occurrences, MAX_RESPONSE_BYTES) if after else [],
+            spans_restart=bool(self._journal.earlier.rpcs) and not after,
         )
 
     def ExpectNoLeaks(
@@ -104,20 +107,14 @@ class VerdictRpcs:
         """Return whether this process or an earlier one served a call since the last clearing."""
         return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
 
-    def _occurrences(
-        self, request: pb.VerifyRulesRequest, tallies: list[Violations]
-    ) -> list[pb.Occurrence]:
-        if not (after := validate(Mark, request.list_after, "list_after")):
-            return []
+    def _findings_since(self, mark: int, tallies: list[Violations]) -> tuple[list[Violations], str]:
+        """Return each finding about a later call, and why some may be missing, or ""."""
+        latest, gap = self._journal.latest_findings.copy(), self._journal.outside_window(mark)
+        if len(latest) == latest.maxlen and latest[0].sequence > mark:
+            gap = f"`after` covers only the latest {len(latest):,} findings"
         # Only `tallies` has the findings that later calls can still withdraw.
-        findings = reported_findings(request, [*self._journal.latest_findings.copy(), *tallies])
-        unique = {(item.sequence, item.rule): item for item in findings}
-        occurrences = (
-            message(pb.Occurrence, item, name=rule)
-            for (sequence, rule), item in sorted(unique.items())
-            if sequence > after
-        )
-        return while_fitting(occurrences, MAX_RESPONSE_BYTES)
+        found = (item._replace(times=1) for item in (*latest, *tallies) if item.sequence > mark)
+        return sorted(dict.fromkeys(found), key=lambda item: item.sequence), gap
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:

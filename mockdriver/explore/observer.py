@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from mockdriver.client import Call, ControlClient
 from mockdriver.client.timeline import Timeline, relevant_timelines
@@ -58,7 +58,7 @@ class Observer:
 
         `leaks` were found when `seen` was the last call. Those of later calls are added.
         """
-        after, before, rules = self.after, self._rules, self._verify_rules(self.after)
+        after, before, rules = self.after, self._rules, self._verify_rules()
         listed = self._control.journal.ListCalls(
             filter=journal_pb2.CallFilter(after=after), limit=MAX_SAVED_CALLS
         )
@@ -82,7 +82,7 @@ class Observer:
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
             warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
             optional_warnings={},
-            occurrences=rules.occurrences or list(_noted(calls)),
+            occurrences=self._verify_rules(after).occurrences,
         )
 
     def last_sequence(self) -> int:
@@ -120,11 +120,11 @@ class Observer:
             raise ExploreError(f"the command must not reset the driver: {response.problem}")
         return response
 
-    def _verify_rules(self, list_after: int = 0) -> journal_pb2.VerifyRulesResponse:
+    def _verify_rules(self, after: int = 0) -> journal_pb2.VerifyRulesResponse:
         settings = self._settings
         ignore = [name for name in settings.ignore if name not in LEAK_KINDS]
         return self._control.journal.VerifyRules(
-            ignore=ignore, preset=settings.preset, enable=settings.enable, list_after=list_after
+            ignore=ignore, preset=settings.preset, enable=settings.enable, after=after
         )
 
     def _has_fired(self, after: int) -> bool:
@@ -152,12 +152,3 @@ class Observer:
         message.total -= len(timeline.events) - len(kept)
         timeline.events = kept
         return timeline
-
-
-def _noted(calls: Sequence[Call]) -> Iterator[journal_pb2.Occurrence]:
-    """Yield the violations and warnings that calls show. A driver before 0.5.0 lists no others."""
-    for call in calls:
-        for name, _, text in (note.partition(": ") for note in (*call.notes, *call.warnings)):
-            yield journal_pb2.Occurrence(
-                name=name, sequence=call.sequence, rpc=call.rpc, detail=text
-            )

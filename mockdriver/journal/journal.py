@@ -231,14 +231,6 @@ class Journal:
             tallies = list(self._summary.tallies.values())
         return [item for item in tallies if not isinstance(item.rule, OptionalCheck)], calls
 
-    def repeated_since(self, after: int) -> list[Violations]:
-        """Return the newest finding of each kind that occurred both before and after a mark."""
-        with self._lock:
-            first, newest = self._summary.tallies, self._summary.newest
-            return [
-                item for key, item in newest.items() if first[key].sequence <= after < item.sequence
-            ]
-
     def optional_findings(self) -> list[Violations]:
         """Return the counts of the optional checks' findings since `clear`."""
         with self._lock:

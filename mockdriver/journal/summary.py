@@ -44,8 +44,6 @@ class Summary:
         self.rpcs: set[str] = set()
         self._eventful: set[str] = set()
         self.tallies: dict[tuple[str, Deviation | None, str], Violations] = {}
-        self.newest: dict[tuple[str, Deviation | None, str], Violations] = {}
-        """The newest finding of each kind that has occurred more than once."""
         self._provisional: tuple[Violations, ...] = ()
         self._persist: Callable[[SummaryRecord], None] | None = None
 
@@ -72,7 +70,6 @@ class Summary:
         key = tally.rule, tally.deviation, tally.former_rule
         if first := self.tallies.get(key):
             self.tallies[key] = first._replace(times=first.times + tally.times)
-            self.newest[key] = tally
         else:
             self.tallies[key] = tally
             self._store()
@@ -87,7 +84,7 @@ class Summary:
     def clear(self, rpcs_in_flight: Iterable[str]) -> None:
         self.earlier, self.rpcs = SummaryRecord(), set(rpcs_in_flight)
         self._eventful = set(self.rpcs)
-        self.tallies, self.newest, self._provisional = {}, {}, ()
+        self.tallies, self._provisional = {}, ()
         self._store()
 
     def _store(self) -> None:

@@ -1,8 +1,11 @@
 """A tolerance for one circumstance does not hide a finding in another."""
 
+from collections import deque
+
 import pytest
 
 from csi_spec import csi_pb2
+from tests.checks.orchestrator import Orchestrator
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.requests import CAPABILITY
 
@@ -42,3 +45,17 @@ def test_preset_tolerates_a_delete_before_an_unstage_only_if_the_unstage_follows
 
     driver.call("NodeUnstageVolume", csi_pb2.NodeUnstageVolumeRequest(**mount))
     assert not driver.control("Journal.VerifyRules", preset="kubernetes").warnings
+
+
+@pytest.mark.parametrize(("capacity", "listed"), [(10, [2, 3, 4]), (2, [3, 4])])
+def test_verdict_after_a_mark_lists_each_later_finding_or_warns(capacity, listed):
+    co = Orchestrator()
+    co.control_server.server.state.journal.latest_findings = deque(maxlen=capacity)
+    for number in range(1, 5):
+        co.send("ListVolumes", max_entries=-number)
+
+    verdict = co.control("Journal.VerifyRules", after=1)
+    assert [item.sequence for item in verdict.occurrences] == listed
+    assert verdict.violations == {"field-value": len(listed)}
+    assert bool(verdict.warnings) == (capacity == 2)
+    assert co.control("Journal.VerifyRules", after=4).met
