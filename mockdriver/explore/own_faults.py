@@ -26,8 +26,8 @@ _LATENCY_SECONDS = 0.25
 def decided_outcome(call: Call) -> bool:
     """Return whether a fault chose a call's status, or made it wait until the client gave up."""
     actions = {action for fault in call.original.applied_faults for action in fault.actions}
-    if not actions:  # A driver before 0.5.0 records only the names of faults.
-        return bool(call.faults) and call.code != "OK"
+    if not actions:
+        return False
     is_unanswered = call.timed_out or call.code in ("CANCELLED", "DEADLINE_EXCEEDED", "RUNNING")
     return is_unanswered or "code" in actions or ("error" in actions and call.code != "OK")
 
@@ -77,12 +77,22 @@ def without_arranged(leaks: Iterable[Leak], run: Run) -> list[Leak]:
     """Drop the leaks that remain because the test's fault decided the last attempt of a request."""
     last = {(target(call), call.request.get("target_path")): call.sequence for call in run.calls}
     obstacles = [call for call in run.taken if call.sequence in last.values()]
+    obstacles = [call for call in obstacles if not _has_renamed_retry(call, run)]
     sources = _sources({subject(call) for call in obstacles if call.rpc in TEARDOWN_RPCS}, run)
     return [
         leak
         for leak in leaks
         if leak.id not in sources and not any(_keeps(call, leak) for call in obstacles)
     ]
+
+
+def _has_renamed_retry(failed: Call, run: Run) -> bool:
+    """Return whether the CO never repeated a create request, except under a new name."""
+    calls = [call for call in run.calls if call.rpc == failed.rpc]
+    if "name" not in failed.request or sum(target(call) == target(failed) for call in calls) > 1:
+        return False
+    later = next((call.request for call in calls if call.sequence > failed.sequence), {})
+    return later | {"name": subject(failed)} == failed.request
 
 
 def _sources(ids: set[str], run: Run) -> set[str]:

@@ -175,6 +175,24 @@ def test_own_fault_on_the_last_call_excuses_only_what_it_keeps(
     assert problems(explore_json("--max-runs 0")) == [f"leak {rpc}" for rpc in leaks]
 
 
+@pytest.mark.parametrize(
+    ("names", "expected"), [("ab", "finding"), ("a", "passed"), ("aab", "passed")]
+)
+def test_own_lost_response_excuses_giving_up_but_not_a_new_name(
+    explore_json, mockdriver, workload, names, expected
+):
+    def create_each(co):
+        mockdriver.fail("CreateVolume", code="UNAVAILABLE", when="after", request={"name": "a"})
+        for name in names:
+            with suppress(grpc.RpcError):
+                created = co.send("CreateVolume", name=name, volume_capabilities=[ACCESS])
+                co.send("DeleteVolume", volume_id=created.volume.volume_id)
+
+    workload(create_each)
+
+    assert outcomes(explore_json("--max-runs 0")) == [expected]
+
+
 def test_own_fault_also_keeps_the_sources_of_a_volume(explore_json, mockdriver, workload):
     def stop_at_the_first_failed_delete(co):
         co.create(volume_content_source=co.snapshot(co.create()))
