@@ -37,6 +37,7 @@ class Review(NamedTuple):
     unused: list[Outdated]
     """The other unused allowance, which is intermittent or shared among workloads."""
     warnings: list[str]
+    moves: list[str]
 
 
 def review(
@@ -67,9 +68,9 @@ def review(
             vacant.append(item)
     for flaw, names in unmatched.items():
         lines.append(f"the known finding at {first_few(names)} cannot match: {flaw}")
-    lines += _moves(known, vacant, observations)
+    moves = list(dict.fromkeys(_moves(known, vacant, observations)))
     unused = [item for item in valid if item not in outdated]
-    return Review(outdated, unused, list(dict.fromkeys(lines)))
+    return Review(outdated, unused, list(dict.fromkeys(lines)), moves)
 
 
 def _problem_flaw(problem: str) -> str:

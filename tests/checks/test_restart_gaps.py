@@ -8,7 +8,9 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from click.testing import CliRunner
 
+from mockdriver.cli.ctl import ctl
 from mockdriver.client import StrictModeError
 from mockdriver.client.partial_results import CountSinceRestart
 from mockdriver.state.evidence import keep_evidence_in_directory
@@ -246,3 +248,13 @@ def test_fault_that_never_fired_is_reported_after_the_last_crash(tmp_path, has_s
     with pytest.raises(StrictModeError) as raised:
         driver.stop()
     assert str(raised.value).count("never fired") == 2
+
+
+@pytest.mark.slow
+def test_ctl_verify_says_that_it_covers_the_calls_before_a_restart():
+    with start() as driver:
+        driver.csi.identity.Probe()
+        driver.restart()
+        driver.csi.identity.Probe()
+        result = CliRunner().invoke(ctl, ["--endpoint", driver.endpoint, "verify"])
+    assert result.output == "no spec violations before the restart, or in 1 call since\n"

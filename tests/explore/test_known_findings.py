@@ -157,6 +157,9 @@ def test_moved_finding_fails_and_prints_the_entry_to_use(run_explore, entry):
     assert yaml.safe_load(result.stdout.partition("has moved, use this entry:")[2]) == [
         {"faults": ["CreateVolume:1:lost"], "problems": ["leak CreateVolume"], "reason": "see #1"}
     ]
+    written = run_explore(f"{LOST} --write-known {FILE}", LEAKY).output
+    assert "added 1 known finding" in written
+    assert "use this entry" not in written
 
 
 @pytest.mark.parametrize("options", ["", "--repeat 2"])

@@ -381,7 +381,10 @@ def _rules(response: Data) -> None:
     if response["met"]:
         ignored = sum(response["violations"].values())
         suffix = f" ({ignored} ignored)" if ignored else ""
-        _line(f"no spec violations in {plural(response['count'], 'call')}{suffix}")
+        scope = f"in {plural(response['count'], 'call')}"
+        if response["spans_restart"] and not response["restart_gap"]:
+            scope = f"before the restart, or {scope} since"
+        _line(f"no spec violations {scope}{suffix}")
 
 
 def _leaks(response: Data) -> None:

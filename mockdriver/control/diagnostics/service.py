@@ -165,11 +165,13 @@ class DiagnosticsService:
     def _event(self, event: Event) -> pb.TimelineEvent:
         if isinstance(event, IndexedCall):
             call = call_to_message(event.entry.snapshot(ended=event.entry.ended), self._runtime)
+            barriers = () if event.entry.ended else self._state.faults.barriers()
+            is_held = any(call.sequence in barrier.calls for barrier in barriers)
             return pb.TimelineEvent(
                 kind="call",
                 time=call.start,
                 rpc=call.rpc,
-                summary=_call_summary(event, call),
+                summary=_call_summary(event, call, "held" if is_held else "in flight"),
                 volume_id=event.volume,
                 node_id=event.node,
                 call=call,
@@ -243,7 +245,7 @@ def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[Indexe
     return calls
 
 
-def _call_summary(indexed: IndexedCall, call: journal_pb2.Call) -> str:
+def _call_summary(indexed: IndexedCall, call: journal_pb2.Call, progress: str) -> str:
     references = indexed.references
     words = [references.name, *references.volumes, *references.snapshots]
     if references.name and any(words[1:]):
@@ -254,7 +256,7 @@ def _call_summary(indexed: IndexedCall, call: journal_pb2.Call) -> str:
         if field in call.request.fields:
             words.append(f"at {call.request.fields[field].string_value}")
             break
-    words += ["->", "in flight" if call.code == "RUNNING" else call.code, references.created]
+    words += ["->", progress if call.code == "RUNNING" else call.code, references.created]
     words += dict(references.sources)
     if call.timed_out:
         words.append("(client timed out)")

@@ -3,7 +3,6 @@
 import { call } from "./api.js";
 import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./calls.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
-import { inspectInFlight } from "./in-flight.js";
 import { drawTimeAxis } from "./time-axis.js";
 import { parameter, saveFields, setParameters } from "./url.js";
 
@@ -107,7 +106,6 @@ export class TimelineDialog {
         polling: byId("timeline-polling").checked,
         limit: this.#limit,
       });
-      await inspectInFlight(timeline.events.map((event) => event.call).filter(Boolean));
       if (request === this.#latestRequest) this.#show(timeline);
     } catch (error) {
       setText(byId("timeline-problem"), error.message);
@@ -194,8 +192,7 @@ export class TimelineDialog {
 
 function summaryOf({ summary, call: item }) {
   if (!item) return summary;
-  let text = onlyNamesFault(item) ? summary.replace(`: ${item.message}`, "") : summary;
-  if (item.held) text = text.replace("-> in flight", "-> held");
+  const text = onlyNamesFault(item) ? summary.replace(`: ${item.message}`, "") : summary;
   return nodeInfoFlag(item) ? `with ${nodeInfoFlag(item)} ${text}` : text;
 }
 
