@@ -279,7 +279,9 @@ class Steps:
             return
         if record.running or listing.sequence <= record.sequence:
             return
-        if self._cloud_state(volume_id, step) not in (None, AttachmentState.ATTACHED):
+        with self._cloud.core as store:
+            attachment = store.attachments.get((volume_id, node_id))
+        if attachment is not None and attachment.state is not AttachmentState.ATTACHED:
             return
         if record.done == is_listed:
             record.doubt = None
@@ -418,14 +420,6 @@ class Steps:
         if item is None or access.is_out_of_band(item.tags):
             return None, False
         return item.tags, item.state is not _ATTACHING
-
-    def _cloud_state(self, volume_id: str, step: Step) -> AttachmentState | None:
-        """Return the state of a step's attachment, or None if the step is a mount or is absent."""
-        if step.state != ATTACHED:
-            return None
-        with self._cloud.core as store:
-            attachment = store.attachments.get((volume_id, step.node_id))
-        return None if attachment is None else attachment.state
 
 
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:

@@ -23,6 +23,7 @@ from pydantic import ValidationError
 
 from mockdriver.explore.known_findings import Entry, KnownFindings, Observation
 from mockdriver.message_text import quoted
+from mockdriver.mounts.file_descriptors import closing
 from mockdriver.scenario.document.source import position_at, read_text
 from mockdriver.validation.errors import ScenarioErrors, fatal_error, not_allowed, unknown_name
 
@@ -159,12 +160,9 @@ def _replace(path: Path, text: str) -> None:
 def _locked(directory: Path) -> Iterator[None]:
     """Lock the directory. A lock on the file would be lost when the file is replaced."""
     directory.mkdir(parents=True, exist_ok=True)
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
+    with closing(os.open(directory, os.O_RDONLY)) as descriptor:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield
-    finally:
-        os.close(descriptor)
 
 
 def _text(path: Path) -> str:
