@@ -45,6 +45,13 @@ def report_of(result):
     return json.JSONDecoder().raw_decode(result.stdout, result.stdout.index("{\n"))[0]
 
 
+@pytest.mark.extended
+def test_example_of_the_guide_passes_the_strict_gate(module):
+    gate = (MOCKDRIVER, "explore", "--thorough", "--strict", "--kind=refused", "--kind=timeout")
+    output = output_of(module, *gate, "--", "go", "test", "-vet=off", "-run=SurvivesALostResponse")
+    assert "ControllerUnpublishVolume:1:timeout: passed" in output
+
+
 def test_explore_finds_the_planted_bug_in_a_go_test(module):
     result, report = explore(module, "TestRetryWithANewName")
 

@@ -39,7 +39,8 @@ def module(tmp_path):
     """A user's module, which has its own versions of the CSI stubs and grpc."""
     directory = tmp_path / "sidecar"
     directory.mkdir()
-    shutil.copy(EXAMPLE / "full_node_test.go", directory)
+    for name in ("orchestrator.go", "publish_test.go", "full_node_test.go"):
+        shutil.copy(EXAMPLE / name, directory)
     shutil.copy(EXAMPLE / "go.sum", directory)  # Go would look up a missing checksum online.
     output_of(directory, "go", "mod", "init", "example.com/sidecar")
     # The example's versions are already in the build cache.
