@@ -103,7 +103,10 @@ func TestHelpers(t *testing.T) {
 		driver.VerifyRules(t, nil)
 	})
 	run("optional_check", func(t *testing.T) {
-		publish(t)
+		request := &csi.ControllerGetNodeInfoRequest{NodeId: "i-a"}
+		if _, err := controller.ControllerGetNodeInfo(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
 		driver.VerifyRules(t, fields{"enable": []string{"all"}})
 	})
 	run("no_calls", func(t *testing.T) { driver.VerifyRules(t, nil) })
