@@ -69,7 +69,9 @@ def test_parallel_run_prints_no_warning(module, passing_suite):
 @pytest.mark.extended
 def test_suite_with_a_shared_driver_can_be_explored(module, passing_suite):
     options = ("--thorough", "--strict", "--kind=lost", "--output=json")
-    output = output_of(module, MOCKDRIVER, "explore", *options, "--", passing_suite, "-ginkgo.seed=1")
+    output = output_of(
+        module, MOCKDRIVER, "explore", *options, "--", passing_suite, "-ginkgo.seed=1"
+    )
     assert "DeleteSnapshot:3:lost" in output
 
 
