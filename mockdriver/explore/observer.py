@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
-from mockdriver.client import Call, ControlClient
+from mockdriver.client import Call, ControlClient, ControlError
 from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
@@ -82,7 +82,7 @@ class Observer:
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
             warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
             optional_warnings={},
-            occurrences=self._verify_rules(after).occurrences,
+            occurrences=self._occurrences(after, calls),
         )
 
     def last_sequence(self) -> int:
@@ -127,6 +127,14 @@ class Observer:
             ignore=ignore, preset=settings.preset, enable=settings.enable, after=after
         )
 
+    def _occurrences(self, after: int, calls: Sequence[Call]) -> Sequence[journal_pb2.Occurrence]:
+        try:
+            return self._verify_rules(after).occurrences
+        except ControlError as error:
+            if error.code.name != "INVALID_ARGUMENT":
+                raise
+            return list(_noted(calls))  # A driver before 0.5.0 rejects `after`.
+
     def _has_fired(self, after: int) -> bool:
         """Return whether the fault acted. Raises ExploreError if a restart has lost calls."""
         with_fault = journal_pb2.CallFilter(after=after, fault=self._fault_name)
@@ -152,3 +160,12 @@ class Observer:
         message.total -= len(timeline.events) - len(kept)
         timeline.events = kept
         return timeline
+
+
+def _noted(calls: Sequence[Call]) -> Iterator[journal_pb2.Occurrence]:
+    """Yield the violations and warnings that the calls themselves show."""
+    for call in calls:
+        for name, _, text in (note.partition(": ") for note in (*call.notes, *call.warnings)):
+            yield journal_pb2.Occurrence(
+                name=name, sequence=call.sequence, rpc=call.rpc, detail=text
+            )

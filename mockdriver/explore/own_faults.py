@@ -26,8 +26,8 @@ _LATENCY_SECONDS = 0.25
 def decided_outcome(call: Call) -> bool:
     """Return whether a fault chose a call's status, or made it wait until the client gave up."""
     actions = {action for fault in call.original.applied_faults for action in fault.actions}
-    if not actions:
-        return False
+    if not actions:  # A driver before 0.5.0 records only the names of faults.
+        return bool(call.faults) and call.code != "OK"
     is_unanswered = call.timed_out or call.code in ("CANCELLED", "DEADLINE_EXCEEDED", "RUNNING")
     return is_unanswered or "code" in actions or ("error" in actions and call.code != "OK")
 
