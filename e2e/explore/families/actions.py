@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from cluster.driver_environment import DriverEnvironment
-from cluster.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, VOLUME, Json
+from cluster.objects.kinds import CLAIM, CSI_NODE, KINDS, NODE, Json
 from cluster.users import KUBELET
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.families.family import Family
@@ -82,11 +82,7 @@ def replace_node(run: CurrentRun, record: RunRecord) -> None:
 
 def detach_disks(run: CurrentRun, record: RunRecord) -> None:
     """Detach the workload's disks out of band, as an administrator could in the cloud's console."""
-    used = {volume["spec"]["csi"]["volumeHandle"] for volume in run.objects_of(VOLUME)}
-    for instance in run.nodes:
-        for attachment in run.control.cloud.GetInstance(id=instance).attachments:
-            if attachment.disk in used:
-                run.control.cloud.Detach(instance=instance, disk=attachment.disk)
+    run.detach_disks()
 
 
 def remove_plugin(run: CurrentRun, record: RunRecord) -> None:

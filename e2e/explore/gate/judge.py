@@ -57,8 +57,8 @@ class Judge:
         self._pinned = pinned
         self._compares = compares
         self._excuses = excuses
-        self._confirmed: set[tuple[str, str]] = set()
-        """The workloads and problems that have already failed the gate, and need no more runs."""
+        self._confirmed: set[str] = set()
+        """The problems that have already failed the gate, and need no more runs."""
 
     def with_faults(self, job: Job, kinds: list[str]) -> Verdict:
         return self._judge(job, _variant(job, "", *(f"--kind={kind}" for kind in kinds)))
@@ -122,7 +122,7 @@ class Judge:
     def _excuse(self, job: Job, name: str, fault: str, finding: Json) -> str | None:
         """Return why a finding does not count under this fault, or None if it does."""
         suspects = set(finding["new"])
-        if any((job.workload.name, problem) in self._confirmed for problem in suspects):
+        if suspects <= self._confirmed:
             return None
         crashes = {problem for problem in suspects if problem.startswith(_CRASHES)}
         if suspects != crashes and (
@@ -140,7 +140,7 @@ class Judge:
                 suspects -= set(_new_problems(report))
             if not suspects:
                 return "the pinned build has it too"
-        self._confirmed.update((job.workload.name, problem) for problem in suspects)
+        self._confirmed.update(suspects)
         return None
 
 

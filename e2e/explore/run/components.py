@@ -17,7 +17,7 @@ from cluster.processes import command_lines
 from cluster.users import KUBELET, NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.run import driver_relay
-from e2e.explore.run.run_record import RunRecord, environment_directory, sidecar_names
+from e2e.explore.run.run_record import RunRecord, environment_directory, run_record, sidecar_names
 
 _NODE_MARK = "-on-"
 """Part of every node's name, which is also the name of a hollow node's process."""
@@ -62,6 +62,13 @@ def restarted_sidecars() -> dict[str, psutil.Process]:
     with suppress(WaitTimeout):
         wait_until(lambda: set(sidecar_names()) <= set(sidecars()), "sidecars", _RESTART_SECONDS)
     return sidecars()
+
+
+def restart_sidecars() -> None:
+    running = restarted_sidecars()
+    with run_record() as record:
+        for name, process in running.items():
+            kill(name, process, record)
 
 
 def kubelet_directory(instance: str) -> Path:

@@ -121,6 +121,14 @@ class CurrentRun:
         name = attachment_name(disk, self.driver, self.nodes[instance])
         return self.api.find(ATTACHMENT, name) is not None
 
+    def detach_disks(self) -> None:
+        """Detach the disks of the run's volumes out of band."""
+        used = {volume["spec"]["csi"]["volumeHandle"] for volume in self.objects_of(VOLUME)}
+        for instance in self.nodes:
+            for attachment in self.control.cloud.GetInstance(id=instance).attachments:
+                if attachment.disk in used:
+                    self.control.cloud.Detach(instance=instance, disk=attachment.disk)
+
     def register_bare_node(self, instance: str) -> None:
         node = self.nodes[instance]
         bare_nodes.register(self.api, node, instance, self.driver, environment_directory())

@@ -74,6 +74,8 @@ def flatten(path: str, value: object) -> Iterator[str]:
             if key not in _IGNORED_FIELDS:
                 yield from flatten(f"{path}.{key}", child)
     elif isinstance(value, list):
+        if path.startswith("request "):  # Otherwise, one complete list would hide a partial one.
+            yield f"{path} has the length {len(value)}"
         for child in value:
             yield from flatten(path, child)
     elif value is not None and _VARYING_FIELD.search(path):

@@ -21,6 +21,7 @@ from e2e.explore.workloads.objects import Objects
 from e2e.explore.workloads.rejections import rejected
 
 _RPCS = ["Controller*ublishVolume"]
+_RECONCILE_FLAGS = {ATTACHER: ["--reconcile-sync=1s", "--max-entries=1", "--resync=3s"]}
 
 
 @sidecar_workload(
@@ -35,13 +36,20 @@ def attach(objects: Objects) -> None:
     rpcs=["ControllerPublishVolume"],
     node_actions=["detach-disks"],
     max_calls=1,
-    program_flags={ATTACHER: ["--reconcile-sync=1s", "--max-entries=1", "--resync=3s"]},
+    program_flags=_RECONCILE_FLAGS,
 )
 def reconcile(objects: Objects) -> None:
     """Attach a volume with an attacher that compares it with several pages of ListVolumes."""
     objects.bound_claim()
     objects.running_pod(objects.bound_claim())
     objects.pause("after a reconciliation")
+
+
+@sidecar_workload({ATTACHER: NO_FAULTS}, program_flags=_RECONCILE_FLAGS)
+def reattach(objects: Objects) -> None:
+    """Detach a disk out of band when the attacher is idle, so that no repeated call repairs it."""
+    reconcile.steps(objects)
+    objects.run.detach_disks()
 
 
 @sidecar_workload({ATTACHER: [ERRORS], PROVISIONER: NO_FAULTS}, rpcs=_RPCS, nodes=["i-1", "i-2"])

@@ -10,6 +10,7 @@ from cluster.objects.kinds import (
     Json,
 )
 from cluster.users import ATTACHER, PROVISIONER
+from e2e.explore.run import components
 from e2e.explore.workloads.definition import (
     ACTIONS,
     API,
@@ -22,6 +23,7 @@ from e2e.explore.workloads.definition import (
     workload,
 )
 from e2e.explore.workloads.objects import Objects, fresh_name
+from e2e.explore.workloads.rejections import rejected
 
 _FOUR_NODES = ["i-1", "i-2", "i-3", "i-4"]
 CAPACITY_FLAGS = [
@@ -150,3 +152,36 @@ def capacity_changes(objects: Objects) -> None:
     wait_for(zones, "has the zone")
     objects.api.delete(CAPACITY, capacities()[0]["metadata"]["name"], objects.namespace)
     wait_for(zones, "is restored")
+
+
+@sidecar_workload(
+    {PROVISIONER: NO_FAULTS},
+    nodes=["i-1", "i-3"],
+    driver_spec={"storageCapacity": True},
+    waits_for_consumer=True,
+    program_flags={PROVISIONER: CAPACITY_FLAGS},
+)
+def capacity_repairs(objects: Objects) -> None:
+    """Disturb the capacities, their nodes and their class. The provisioner must restore them."""
+    run, api = objects.run, objects.api
+    instance, node = list(run.nodes.items())[-1]
+    objects.wait_for_step(CAPACITY, "list", "is filled", lambda: run.objects_of(CAPACITY))
+    api.patch(CSI_NODE, node, {"spec": {"drivers": []}})
+    objects.pause("without a node's plugin")
+    run.register_bare_node(instance)
+    labels = topology_of(objects, node=-1)
+    api.patch(NODE, node, {"metadata": {"labels": dict.fromkeys(labels)}})
+    objects.pause("without a node's labels")
+    api.patch(NODE, node, {"metadata": {"labels": labels}})
+    api.patch(STORAGE_CLASS, run.namespace, {"metadata": {"labels": {"changed": fresh_name()}}})
+    with rejected(objects, "GetCapacity", "UNAVAILABLE"):
+        objects.bound_claim()
+    for item in run.objects_of(CAPACITY):
+        metadata = item["metadata"]
+        api.patch(CAPACITY, metadata["name"], {"capacity": "1Gi"}, run.namespace)
+        duplicate = CAPACITY.manifest(fresh_name())
+        duplicate["metadata"]["labels"] = metadata["labels"]
+        api.create(item | duplicate, run.namespace)
+    objects.pause("after the repair")
+    components.restart_sidecars()
+    objects.bound_claim()

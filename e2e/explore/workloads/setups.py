@@ -16,7 +16,6 @@ from cluster.snapshots import CONTROLLER
 from cluster.users import ATTACHER, PROVISIONER, RESIZER, SNAPSHOTTER
 from e2e.explore.run import components
 from e2e.explore.run.run_record import (
-    run_record,
     sidecar_names,
 )
 from e2e.explore.workloads.definition import (
@@ -209,10 +208,7 @@ def no_attach(objects: Objects) -> None:
 def restart(objects: Objects) -> None:
     """Restart the sidecars, as in an upgrade, so that they find finished work at startup."""
     use_volume(objects)
-    running = components.restarted_sidecars()
-    with run_record() as record:
-        for name, process in running.items():
-            components.kill(name, process, record)
+    components.restart_sidecars()
     use_volume(objects)
 
 
