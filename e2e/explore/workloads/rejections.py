@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from e2e.explore.workloads.objects import Objects
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
+
+_MAX_EARLY_CALLS = 8
+"""Besides one retry per second, a sidecar may retry after each of its own first writes."""
 
 
 @contextmanager
@@ -15,4 +19,8 @@ def rejected(objects: Objects, rpc: RpcName, code: CodeName) -> Iterator[None]:
     with objects.run.control.faults.add(rpc, code=code, message="rejected", optional=True) as fault:
         yield
         objects.run.patience.wait_until(lambda: fault.acted, f"a call of {rpc}")
+        started = time.monotonic()
         objects.pause(f"while {rpc} returns {code}")
+        calls, seconds = fault.acted, time.monotonic() - started
+        problem = f"{rpc} was called {calls} times in {seconds:.0f} s"
+        objects.expect("backoff", calls <= _MAX_EARLY_CALLS + seconds, problem)
