@@ -17,6 +17,7 @@ from subprocess import PIPE
 import psutil
 import pytest
 
+from cluster.api import ApiError
 from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
 from cluster.exits import Exit, exits_in
@@ -313,3 +314,20 @@ def test_silent_loop_is_noticed(monkeypatch, code, spins):
             assert sidecar_checks.never_pauses(process) == spins
         finally:
             process.kill()
+
+
+def test_misspelled_field_of_a_user_class_is_refused(cluster, environment):
+    classes = [{"kind": "StorageClass", "reclaimPolcy": "Retain"}]
+
+    with pytest.raises(ApiError, match='unknown field "reclaimPolcy"'):
+        prepare(cluster, environment, WORKLOADS["provision"]._replace(classes=classes))
+
+
+def test_sidecar_lists_again_after_a_missed_deletion(explore, environment):
+    fault = "csi-provisioner/watch/persistentvolumes:1:missed-deletion"
+
+    code, report = explore("provision", f"--only={fault}", "-ojson", faults=FamilyName.API)
+
+    assert code == 0, report
+    assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
+    assert "injected fault" in environment.sidecars[-1].process.log.read_text()
