@@ -34,7 +34,6 @@ def main() -> int:
     options, attacher_flags = parser.parse_known_args()
     shared = [f"--{name}={value}" for name in _SHARED_FLAGS if (value := getattr(options, name))]
     address, proxy = str(options.csi_address), str(options.csi_address.with_name("attacher.sock"))
-    # `make explore` recognizes a sidecar by `--csi-address=`, so the children get two words.
     if options.feature_gates == f"{GATE}=true":
         source = options.sidecar_source
         program = ["-c", _RUN_COPY, source] if source else ["-m", "mockdriver"]

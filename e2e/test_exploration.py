@@ -23,8 +23,12 @@ from cluster.driver_environment import DriverEnvironment
 from cluster.exits import Exit, exits_in
 from cluster.objects.kinds import CLAIM, Json
 from cluster.objects.volumes import claim_of_class
+from cluster.processes import command_lines
+from cluster.waiting import wait_until
 from e2e.explore.families.catalog import FAMILIES
+from e2e.explore.run import components
 from e2e.explore.run.patience import PATIENCE_VARIABLE
+from e2e.explore.run.run_record import DIRECTORY_VARIABLE, RunRecord
 from e2e.explore.supervisor.explore_command import explore_command
 from e2e.explore.supervisor.reproduction import reproduce_option
 from e2e.explore.supervisor.session import supervise
@@ -331,3 +335,18 @@ def test_sidecar_lists_again_after_a_missed_deletion(explore, environment):
     assert code == 0, report
     assert outcomes(report) == dict.fromkeys(["without faults", fault], "passed")
     assert "injected fault" in environment.sidecars[-1].process.log.read_text()
+
+
+def test_wrapper_script_is_killed_together_with_its_sidecar(tmp_path, monkeypatch):
+    monkeypatch.setenv(DIRECTORY_VARIABLE, str(tmp_path))
+    sidecar = [sys.executable, "-uc", "print(); input()", f"--kubeconfig={tmp_path}/csi-resizer"]
+    with psutil.Popen(
+        ["sh", "-c", '"$@"; exit', "sh", *sidecar], stdin=PIPE, stdout=PIPE
+    ) as script:
+        script.stdout.readline()
+        (child,) = script.children()
+
+        components.kill("csi-resizer", components.sidecars()["csi-resizer"], RunRecord())
+
+        assert script.wait(10) == -signal.SIGKILL
+        wait_until(lambda: child not in dict(command_lines()), "the sidecar has exited")

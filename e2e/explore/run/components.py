@@ -43,13 +43,17 @@ def callers(rpc: str) -> list[str]:
 
 
 def sidecars() -> dict[str, psutil.Process]:
-    """Return the running sidecars by the names of their kubeconfigs. A binary can have any name."""
+    """Return the running sidecars by the names of their kubeconfigs.
+
+    A binary can have any name. If it is a wrapper script, the script stands for its children.
+    """
     found = {}
     for process, command in command_lines():
         flags = dict(word.split("=", 1) for word in command if "=" in word)
         if flags.get("--kubeconfig", "").rpartition("/")[0] == str(environment_directory()):
-            found[Path(flags["--kubeconfig"]).stem] = process
-    return found
+            with suppress(psutil.NoSuchProcess):
+                found[process.pid] = (Path(flags["--kubeconfig"]).stem, process, process.ppid())
+    return {name: process for name, process, parent in found.values() if parent not in found}
 
 
 def driver_clients() -> list[str]:
@@ -109,7 +113,10 @@ def kill(name: str, process: psutil.Process, record: RunRecord) -> None:
     if name == NODE_INFO_SIDECAR:
         record.disconnected.append("csi-attacher")  # It reaches the driver through that sidecar.
     with suppress(psutil.NoSuchProcess):  # It has just exited, and restarts all the same.
-        process.kill()
+        children = [] if name == KUBELET else process.children(recursive=True)
+        for each in (process, *children):
+            with suppress(psutil.NoSuchProcess):
+                each.kill()
 
 
 def exits(logs: Mapping[Path, bytes]) -> list[Exit]:
