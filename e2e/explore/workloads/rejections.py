@@ -8,6 +8,7 @@ from contextlib import contextmanager
 
 from e2e.explore.workloads.objects import Objects
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
+from mockdriver.explore.rpcs import RPCS
 
 _MAX_EARLY_CALLS = 8
 """Besides one retry per second, a sidecar may retry after each of its own first writes."""
@@ -23,4 +24,5 @@ def rejected(objects: Objects, rpc: RpcName, code: CodeName) -> Iterator[None]:
         objects.pause(f"while {rpc} returns {code}")
         calls, seconds = fault.acted, time.monotonic() - started
         problem = f"{rpc} was called {calls} times in {seconds:.0f} s"
-        objects.expect("backoff", calls <= _MAX_EARLY_CALLS + seconds, problem)
+        if rpc in RPCS:  # A sidecar polls with the others, so their calls need not be retries.
+            objects.expect("backoff", calls <= _MAX_EARLY_CALLS + seconds, problem)
