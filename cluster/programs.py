@@ -124,10 +124,12 @@ class Programs:
         raise ProgramNotFound(f"no program {name} in {', '.join(map(str, directories))}; {advice}")
 
     def _extra_flags(self, name: str) -> list[str]:
+        return [*self.flags.get(name, ()), *self.flags_from_files(name)]
+
+    def flags_from_files(self, name: str) -> list[str]:
         files = [directory / f"{name}.flags" for directory in self.directories]
         texts = [file.read_text(encoding="utf-8") for file in files if file.is_file()]
-        lines = [line.strip() for text in texts for line in text.splitlines() if line.strip()]
-        return [*self.flags.get(name, ()), *lines]
+        return [line.strip() for text in texts for line in text.splitlines() if line.strip()]
 
 
 def _names() -> list[str]:
@@ -146,8 +148,9 @@ def _own_directory(setting: str) -> Path:
         if not _is_executable(file):
             raise SystemExit(f"PROGRAMS has {setting!r}, but {file} is not executable")
     if not files and not any((directory / f"{name}.flags").is_file() for name in names):
+        problem = "supplies no program" if directory.exists() else "does not exist"
         raise SystemExit(
-            f"PROGRAMS has {setting!r}, which supplies no program; it must be a directory with "
+            f"PROGRAMS has {setting!r}, which {problem}; it must be a directory with "
             f"NAME or NAME.flags, where NAME is one of {', '.join(names)}"
         )
     return directory

@@ -9,7 +9,7 @@ import pytest
 
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.gate.comparison import differences
-from e2e.explore.gate.gate import exit_code
+from e2e.explore.gate.gate import exit_code, report_lines
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.run import facts
 from e2e.explore.supervisor.session import Job
@@ -123,3 +123,14 @@ def test_modified_cache_is_reported_with_its_kind():
     logs = {Path("csi-resizer.log"): b"panic: cache *v1.PersistentVolume modified\n"}
 
     assert sidecar_checks.mutated_caches(logs) == {"csi-resizer": "PersistentVolume"}
+
+
+def test_finding_names_the_missing_permission(job):
+    message = 'User "csi-resizer" cannot list resource "pods" in API group ""'
+    (job.directory / "logs").mkdir()
+    (job.directory / "logs/csi-resizer.log").write_text(f"err={json.dumps(message)}\n" * 2)
+    judge = Judge(build([STALL] * 9), build([]), compares=True, excuses=True)
+
+    lines = report_lines([judge.with_faults(job, ["lost"])])
+
+    assert [line for line in lines if "RBAC" in line] == [f"  RBAC: {message}"]

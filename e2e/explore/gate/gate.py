@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import re
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -21,6 +22,8 @@ from e2e.explore.supervisor.request import Request
 from e2e.explore.supervisor.session import MAX_JOBS, Job, Limits, Session, running_session
 from e2e.explore.supervisor.source_tree import SourceTree
 from mockdriver.message_text import plural, printable
+
+_FORBIDDEN = re.compile(r'User "[^"]+" cannot \w+ resource "[^"]+" in API group "[^"]*"')
 
 
 def run_gate(request: Request) -> int:
@@ -79,6 +82,8 @@ def _with_progress(task: Callable[[], Verdict], limits: Limits) -> Verdict:
     started = time.monotonic()
     verdict = task()
     outcome = "FINDING" if verdict.findings else "error" if verdict.error else "passed"
+    if verdict.differences:
+        outcome += f", {plural(len(verdict.differences), 'difference')}"
     if not limits.stop.is_set():
         name = f"{verdict.job.workload.name}/{verdict.job.directory.name}"
         seconds = time.monotonic() - started
@@ -117,8 +122,15 @@ def _finding_lines(heading: str, job: Job, finding: Json) -> Iterator[str]:
         f"{heading}: {job.workload.name}, {', '.join(dict.fromkeys(finding['faults']))}",
     )
     yield from (f"  {detail}" for detail in finding["details"])
+    yield from (f"  RBAC: {message}" for message in _forbidden_requests(job))
     yield f"  saved in:  {finding['directory']}"
     yield f"  reproduce: {finding['reproduce']}"
+
+
+def _forbidden_requests(job: Job) -> list[str]:
+    """Return what the API server has forbidden, which otherwise shows only as a stalled step."""
+    logs = (log.read_text("utf-8", "replace") for log in job.directory.glob("logs/*.log"))
+    return sorted({text for log in logs for text in _FORBIDDEN.findall(log.replace("\\", ""))})
 
 
 def exit_code(verdicts: Sequence[Verdict], *, fails_on_difference: bool) -> int:

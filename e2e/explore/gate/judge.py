@@ -110,11 +110,12 @@ class Judge:
         ]
         template = next(option for option in job.options if option.startswith("--reproduce-as="))
         reproduce = template.partition("=")[2].replace("{}", "--max-runs=0")
+        evidence = next(job.directory.glob("*/evidence"), None)
         finding = {
             "faults": [_NO_FAULT],
             "new": ["failure"],
             "details": details,
-            "directory": job.directory,
+            "directory": evidence.parent if evidence else job.directory,
             "reproduce": reproduce,
         }
         return Verdict(job, 1, [finding])

@@ -23,6 +23,8 @@ class SourceTree(NamedTuple):
     @classmethod
     def read(cls, directory: Path, programs: Sequence[str]) -> SourceTree:
         """Read the manifests of these programs. Raises ValueError if one is missing."""
+        if not directory.is_dir():
+            raise ValueError(f"--source is {str(directory)!r}; it must be an existing directory")
         crds = []
         if snapshots.CONTROLLER in programs:
             if not (files := snapshots.crd_files(directory / "client")):

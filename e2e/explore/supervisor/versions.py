@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+import shlex
 import subprocess
 from collections.abc import Iterable, Sequence
 from functools import cache
@@ -40,19 +41,21 @@ def require_own_programs(programs: Programs, workloads: Sequence[Workload]) -> N
     tested = workloads[0].tested_programs
     names = tested or program_names(programs, workloads)
     if (own or (tested and programs.own_directories)) and not set(own) & set(names):
+        subject = "PROGRAMS and ATTACHER supply" if programs.attacher else "PROGRAMS supplies"
         raise SystemExit(
-            f"PROGRAMS and ATTACHER supply {', '.join(own) or 'no binary'}, but this command "
+            f"{subject} {', '.join(own) or 'no binary'}, but this command "
             f"tests only {', '.join(names)}"
         )
 
 
 def describe(programs: Programs, workloads: Iterable[Workload]) -> str:
-    """Return a line for each binary that the workloads run."""
+    """Return a line for each binary that the workloads run, with the user's flags."""
     own, lines = programs.own_names(), []
     for name in program_names(programs, workloads):
         path = programs.command(name)[0]
         origin = "yours" if name in own else "default"
-        lines.append(f"{name} ({origin}): {_identify(path)}, {path}\n")
+        command = shlex.join([path, *programs.flags_from_files(name)])
+        lines.append(f"{name} ({origin}): {_identify(path)}, {command}\n")
     return "".join(lines)
 
 
