@@ -76,9 +76,15 @@ def program(name: str) -> Path:
     if not target.directory.is_dir():
         raise SystemExit(f"go_programs: unknown program {name!r}; available: {', '.join(names())}")
     stamp = BINARIES / f"{name}.built-from"
-    with file_lock("go-programs"):
+
+    def is_current() -> bool:
         built_from = stamp.read_text(encoding="utf-8") if stamp.exists() else None
-        if built_from != target.digest or not os.access(target.path, os.X_OK):
+        return built_from == target.digest and os.access(target.path, os.X_OK)
+
+    if is_current():
+        return target.path
+    with file_lock("go-programs"):
+        if not is_current():  # Another process may have built it while this one waited.
             _build(target)
             stamp.write_text(target.digest, encoding="utf-8")
     return target.path
