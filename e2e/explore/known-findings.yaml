@@ -119,7 +119,7 @@
   intermittent: true
   reason: docs/upstream-bugs.md#a-short-lived-snapshot-leaves-its-finalizer-on-the-claim
 
-- workload: modify
+- workload: "*modify"
   faults: [csi-resizer/watch/volumeattributesclasses:1:delayed-watch]
   problems: [reported stalled/PersistentVolumeClaim-is-modified]
   intermittent: true
