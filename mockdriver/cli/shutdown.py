@@ -79,6 +79,19 @@ def interrupt_on_signals() -> contextlib.AbstractContextManager[None]:
     return handling_signals(interrupt, (signal.SIGTERM, signal.SIGHUP))
 
 
+@contextlib.contextmanager
+def exit_on_ctrl_c() -> Iterator[None]:
+    """Make Ctrl-C exit immediately, wherever it would raise KeyboardInterrupt.
+
+    If that exception interrupts gRPC while it starts a stream, closing the channel blocks forever.
+    """
+    with contextlib.ExitStack() as stack:
+        if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            with contextlib.suppress(ValueError):  # Only the main thread handles signals.
+                stack.enter_context(handling_signals(exit_immediately, [signal.SIGINT]))
+        yield
+
+
 def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
     """Wait for a reason to stop, shut down gracefully, and return the exit code."""
     runtime = WallRuntime()

@@ -189,11 +189,13 @@ def call_and_print(session: Session, name: str, args: Args) -> None:
 
 
 def follow_calls(session: Session, args: Args) -> None:
+    from mockdriver.cli.shutdown import exit_on_ctrl_c  # noqa: PLC0415 - keeps --help fast
+
     request = read_request(session, "WatchCalls", args)
     count = session.rpc("CountCalls")(filter=request.filter)
     session.warnings += request_warnings.before_stream(count)
     session.report_warnings()  # The stream does not end by itself.
-    with session.rpc("WatchCalls")(request) as responses:
+    with exit_on_ctrl_c(), session.rpc("WatchCalls")(request) as responses:
         views.follow(map(views.to_dict, responses), output_format())
 
 

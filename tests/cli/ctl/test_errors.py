@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import grpc
@@ -140,3 +141,38 @@ def test_ctrl_c_exits_without_a_traceback(fake: FakeControl, args: list[str]) ->
         process.communicate()
 
     assert (process.returncode, errors) == (INTERRUPTED, b"")
+
+
+INTERRUPT_AT_THREAD_START = """
+import signal, threading
+from mockdriver.cli import main
+
+def start(thread, original=threading.Thread.start):
+    signal.raise_signal(signal.SIGINT)
+    original(thread)
+
+threading.Thread.start = start
+signal.signal(signal.SIGINT, signal.{handler})
+main()
+"""
+
+
+@pytest.mark.parametrize("args", [["calls", "--follow"], ["call", "WatchCalls"]])
+@pytest.mark.parametrize(
+    ("handler", "code"), [("default_int_handler", INTERRUPTED), ("SIG_IGN", 0)]
+)
+def test_ctrl_c_while_a_stream_starts(fake, args, handler, code):
+    # gRPC sends the request first, and then starts the thread that receives the responses.
+    program = INTERRUPT_AT_THREAD_START.format(handler=handler)
+    command = [sys.executable, "-c", program, "ctl", *args, "--endpoint", str(fake.path)]
+
+    result = subprocess.run(
+        command, env=environment(), capture_output=True, timeout=60, check=False
+    )
+
+    assert (result.returncode, result.stderr) == (code, b"")
+
+
+def test_follow_works_outside_the_main_thread(fake):
+    with ThreadPoolExecutor() as pool:
+        assert pool.submit(ctl, "calls", "--follow", at=fake).result().exit_code == 0
