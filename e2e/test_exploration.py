@@ -309,15 +309,17 @@ def test_reproduce_command_passes_its_options_through_make_unchanged(
 
 
 @pytest.mark.parametrize(("code", "spins"), [("while True: pass", True), ("input()", False)])
-def test_silent_loop_is_noticed(monkeypatch, code, spins):
+@pytest.mark.parametrize("wrapper", [[], ["sh", "-c", '"$@"; exit', "sh"]])
+def test_silent_loop_is_noticed(monkeypatch, wrapper, code, spins):
     monkeypatch.setattr(sidecar_checks, "_MAX_CPU_SECONDS", 0.2)
-    command = [sys.executable, "-uc", f"print()\n{code}"]
+    command = [*wrapper, sys.executable, "-uc", f"print()\n{code}"]
     with psutil.Popen(command, stdin=PIPE, stdout=PIPE) as process:
         try:
             process.stdout.readline()
             assert sidecar_checks.never_pauses(process) == spins
         finally:
-            process.kill()
+            for each in (process, *process.children()):
+                each.kill()
 
 
 def test_misspelled_field_of_a_user_class_is_refused(cluster, environment):

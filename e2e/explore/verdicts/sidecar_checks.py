@@ -68,9 +68,12 @@ def repetitions(
 def never_pauses(process: psutil.Process) -> bool:
     """Return whether a process keeps computing, which reveals a loop that logs and sends nothing.
 
-    The limit is in CPU time, so that it also holds on a busy machine.
+    The limit is in CPU time, so that it also holds on a busy machine. The process may be a
+    wrapper script, so its children count too.
     """
     with suppress(psutil.NoSuchProcess):
+        if any(map(never_pauses, process.children())):
+            return True
         start = _cpu_seconds(process)
         for _ in range(_MAX_POLLS):
             states = (psutil.Process(thread.id).status() for thread in process.threads())
