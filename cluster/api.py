@@ -72,10 +72,14 @@ class Api:
                         break
         return versions
 
-    def create(self, manifest: Json, namespace: str | None = None) -> Json:
-        """Create an object. Raises ApiError if the API server rejects it."""
+    def create(self, manifest: Json, namespace: str | None = None, *, strict: bool = False) -> Json:
+        """Create an object. Raises ApiError if the API server rejects it.
+
+        With `strict`, the API server rejects an unknown field instead of dropping it.
+        """
         kind = KINDS[manifest["kind"]]
-        return self._object("POST", kind.path(namespace), manifest)
+        query = "?fieldValidation=Strict" if strict else ""
+        return self._object("POST", kind.path(namespace) + query, manifest)
 
     def patch(self, kind: Kind, name: str, patch: Json, namespace: str | None = None) -> Json:
         """Apply a JSON merge patch. A key whose value is None is removed from the object."""

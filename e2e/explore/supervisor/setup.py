@@ -10,7 +10,7 @@ import yaml
 from cluster import bare_nodes, snapshots
 from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
-from cluster.objects.kinds import GROUP_CLASS, KINDS, SNAPSHOT_CLASS
+from cluster.objects.kinds import GROUP_CLASS, SNAPSHOT_CLASS
 from cluster.objects.volumes import csi_driver, storage_class
 from cluster.published_volumes import create_published_volumes
 from cluster.waiting import wait_until
@@ -103,9 +103,7 @@ def _create_classes(environment: DriverEnvironment, workload: Workload) -> None:
     if workload.waits_for_consumer:
         classes[0]["volumeBindingMode"] = "WaitForFirstConsumer"
     for manifest in [*classes, *user_setup.secrets(workload.classes)]:
-        # By default, the API server would drop a field that the user has misspelled.
-        path = f"{KINDS[manifest['kind']].path(name)}?fieldValidation=Strict"
-        environment.namespace.api.request("POST", path, manifest)
+        environment.namespace.api.create(manifest, name, strict=True)
 
 
 def _start_sidecars(
