@@ -27,7 +27,7 @@ def test_public_api_of_each_earlier_release_still_exists():
 
     missing = [
         (release, section, line)
-        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b", "9bbacc00")
+        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3")
         for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
         for line in lines
         if line not in current[section]
@@ -54,7 +54,7 @@ def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
         assert changed_responses("fe80cd3", server.call) == []
 
 
-@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00"])
+@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3"])
 def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(release, tmp_path):
     state = shutil.copyfile(HERE / release / "state.db", tmp_path / "state.db")
     scenario, address = HERE / release / "state.yaml", free_address()
@@ -73,7 +73,7 @@ def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(relea
         assert changed_responses(release, send) == []
 
 
-# The scenarios of cef37169, 6f0ac37b and 9bbacc00 are the same as those of fbde1f3.
+# The scenarios of the releases up to 88af01d3 are the same as those of fbde1f3.
 @pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
 def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
@@ -83,8 +83,9 @@ def test_scenarios_of_earlier_releases_still_pass(release):
     assert result.exit_code == 0, result.output
 
 
-def test_known_findings_of_release_9bbacc00_load_whole():
-    file = HERE / "9bbacc00" / "known-findings.yaml"
+@pytest.mark.parametrize("release", ["9bbacc00", "88af01d3"])
+def test_known_findings_of_earlier_releases_load_whole(release):
+    file = HERE / release / "known-findings.yaml"
 
     entries = known_file.read(file)
 
