@@ -9,7 +9,7 @@ DASHBOARD ?= 127.0.0.1:0
 environment = python=$$(tools/find-python) && "$$python" -m tools.environment
 venv := .venv/bin
 
-# Overrides for the local cluster; see docs/real-kubernetes.md.
+# Overrides for the local cluster; see docs/kubernetes/local-cluster.md.
 setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(subst ','\'',$(2))')
 programs := env $(call setting,KUBERNETES,$(KUBERNETES)) $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
 cluster_options := $(if $(HOLLOW),--hollow) $(if $(EMPTY),--empty)

@@ -1,1 +1,1 @@
-"""Speed and memory measurements. docs/performance.md describes the method."""
+"""Speed and memory measurements. docs/project/measurements.md describes the method."""

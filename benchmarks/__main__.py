@@ -1,4 +1,4 @@
-"""Run the named benchmarks, or all of them. docs/performance.md describes the method."""
+"""Run the named benchmarks, or all of them. docs/project/measurements.md describes the method."""
 
 from __future__ import annotations
 

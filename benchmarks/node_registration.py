@@ -3,7 +3,7 @@
 The first part compares the traditional flow (NodeGetInfo) with KEP-6011's controller-side flow
 (ControllerGetNodeInfo). The second part registers 1,000 nodes with node-info-sidecar.
 
-Run `make kubernetes` first. docs/performance.md describes the method.
+Run `make kubernetes` first. docs/project/measurements.md describes the method.
 """
 
 from __future__ import annotations

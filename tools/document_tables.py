@@ -72,7 +72,7 @@ def _control_rpcs() -> Iterable[tuple[str, ...]]:
         rpcs = (
             f"{rpc.name} (stream)" if rpc.server_streaming else rpc.name for rpc in service.methods
         )
-        yield f"[`{name}`](../{service.file.name})", ", ".join(rpcs)
+        yield f"[`{name}`](../../{service.file.name})", ", ".join(rpcs)
 
 
 _LISTS = {"RPCs": _rpcs, "control RPCs": _control_rpcs}

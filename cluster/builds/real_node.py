@@ -49,7 +49,7 @@ test -w /dev/loop-control
 def unavailable_reason() -> str | None:
     """Return the reason why this machine cannot run real nodes, or None if it can."""
     if not sys.platform.startswith("linux") or os.geteuid() != 0:
-        return "it needs root on Linux; see docs/real-kubernetes.md#use-sudo"
+        return "it needs root on Linux; see docs/kubernetes/local-cluster.md#use-sudo"
     if packages := _missing_packages():
         return f"packages are missing; on Debian or Ubuntu: apt-get install {' '.join(packages)}"
     command = ["unshare", *_NAMESPACES, "sh", "-exc", _KERNEL_PROBE]

@@ -15,7 +15,7 @@ from tools.go_toolchain import go, go_environment
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
 STEPS = [block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes]
 FULL_OVERLAY, KEP_OVERLAY = (
-    block for block in blocks_of("docs/manifests.md") if "cluster" in block.attributes
+    block for block in blocks_of("docs/reference/manifests.md") if "cluster" in block.attributes
 )
 
 SNAPSHOT = """

@@ -1,6 +1,6 @@
 """In-memory tables of immutable records, with insertion order, indexes and an undo log.
 
-docs/architecture.md explains why these are not SQLite tables.
+docs/project/architecture.md explains why these are not SQLite tables.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """What each violation and warning means, for a reader who has only its name.
 
-ListProblems returns these sentences, and the dashboard shows them. docs/rules.md has the details.
+ListProblems returns these sentences, and the dashboard shows them.
+docs/reference/rules.md has the details.
 """
 
 from __future__ import annotations

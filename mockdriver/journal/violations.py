@@ -13,7 +13,7 @@ from typing import NamedTuple
 class Rule(StrEnum):
     """A MUST or SHALL of CSI. The numbers are lines of spec.md in CSI v1.14.0.
 
-    Each rule is described in docs/rules.md and checked in `checks`.
+    Each rule is described in docs/reference/rules.md and checked in `checks`.
     """
 
     REQUIRED_FIELD = "required-field"  # 504, 505, 928, 1034, 1046, 2923

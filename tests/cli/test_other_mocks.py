@@ -39,7 +39,7 @@ def test_serve_names_the_equivalent_of_each_flag(flags, hints):
 
 
 def test_hints_are_documented_and_name_real_capabilities():
-    page = (Path(__file__).parents[2] / "docs" / "other-mocks.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/guides/other-mocks.md").read_text()
 
     for names, equivalent in EQUIVALENTS.items():
         assert all(f"`--{name}`" in page for name in names)

@@ -30,7 +30,7 @@ def new_driver():
 def test_ctl_commands_of_an_earlier_release_give_the_recorded_results(new_driver):
     """Replay the commands in ctl.jsonl, and compare their output with the recorded output.
 
-    The file omits times, human-readable messages and the changes that docs/upgrading.md lists.
+    The file omits times, human-readable messages and the changes in the upgrade steps.
     """
     new_driver.csi.identity.Probe()
     new_driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")

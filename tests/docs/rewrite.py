@@ -1,4 +1,4 @@
-"""`python -m tests.docs.rewrite docs/control.md` updates the command output shown on a page."""
+"""`python -m tests.docs.rewrite docs/quickstart.md` updates the command output shown on a page."""
 
 from __future__ import annotations
 

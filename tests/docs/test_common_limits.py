@@ -1,11 +1,11 @@
-"""The table of common limits in docs/providers.md agrees with the providers."""
+"""The table of common limits in docs/reference/providers.md agrees with the providers."""
 
 import re
 from pathlib import Path
 
 from tests.driver.scenario_driver import ScenarioDriver
 
-PAGE = Path(__file__).parents[2] / "docs" / "providers.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/providers.md"
 ROW = re.compile(r"^\| `(\w+)` \| (`.+`) \| (\d+).* \| (\d+) \|$", re.MULTILINE)
 
 

@@ -46,9 +46,14 @@ from tests.docs.tables import Row, codes_in, tables
 from tests.docs.transcripts import commands_of
 from tools.document_tables import with_updated_tables
 
-ARCHITECTURE, SERVE = "docs/architecture.md", "docs/serve.md"
-CONTROL, CSI, FAULTS = "docs/control.md", "docs/csi.md", "docs/faults.md"
-FIXTURES, RULES, STORIES = "docs/fixtures.md", "docs/rules.md", "docs/stories.md"
+ARCHITECTURE, SERVE = "docs/project/architecture.md", "docs/reference/serve.md"
+CONTROL_API = "docs/reference/control-api.md"
+CONTROL, CSI, FAULTS = "docs/reference/ctl.md", "docs/reference/csi.md", "docs/reference/faults.md"
+FIXTURES, RULES, STORIES = (
+    "docs/reference/fixtures.md",
+    "docs/reference/rules.md",
+    "docs/reference/stories.md",
+)
 
 
 def rows(document: str, heading: str) -> list[Row]:
@@ -76,7 +81,7 @@ def test_cli_reference_is_current():
     script = "from tools.cli_reference import render; print(render(), end='')"
     rendered = subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True)
 
-    assert text_of("docs/cli.md") == rendered, "run python -m tools.cli_reference"
+    assert text_of("docs/reference/cli.md") == rendered, "run python -m tools.cli_reference"
 
 
 LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
@@ -87,7 +92,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
     "RPCs of the control API": (
         [
             name.split()[0]
-            for cells in rows(CONTROL, "Control API")[1:]
+            for cells in rows(CONTROL_API, "Control API")[1:]
             for name in cells[1].split(", ")
         ],
         [rpc.name for service in DESCRIPTORS.values() for rpc in service.methods],
@@ -96,13 +101,13 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [line.removeprefix("### ") for _, line in prose_of(RULES) if line.startswith("### ")],
         [name.value for name in (*Rule, *Hazard, *OptionalCheck)],
     ),
-    "parts of a reset": (names_under(CONTROL, "Reset and snapshots"), PARTS),
+    "parts of a reset": (names_under(CONTROL_API, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
         names_under(FIXTURES, "Options"),
         ["scenario", *ServeOptions.__annotations__],
     ),
     "metrics": (
-        names_under(CONTROL, "Metrics"),
+        names_under("docs/reference/metrics.md", "Metrics"),
         [metric.name for metric in METRICS],
     ),
     "variables of ctl's endpoint": (
@@ -159,7 +164,7 @@ def test_each_verb_that_is_not_a_plain_control_rpc_is_explained() -> None:
 def test_errors_are_documented_with_their_status_codes() -> None:
     documented = {
         error: cells[1]
-        for document, heading in ((FAULTS, "Status codes of cloud errors"), (CONTROL, "Errors"))
+        for document, heading in ((FAULTS, "Status codes of cloud errors"), (CONTROL_API, "Errors"))
         for cells in rows(document, heading)
         for error in codes_in(cells[0])
     }
@@ -195,7 +200,7 @@ def test_documented_serve_options_exist_and_have_environment_variables() -> None
         for option in (main.get_command(click.Context(main), name) or main).params
         if option.name != "remove_private_directory"  # No inherited variable may delete files.
     }
-    text = text_of(SERVE) + text_of("docs/persistence.md")
+    text = text_of(SERVE) + text_of("docs/reference/persistence.md")
     named = {code.split()[0] for code in codes_in(text) if code.startswith("--")}
 
     assert named <= {name for names in options for name in names}

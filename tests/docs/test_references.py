@@ -88,7 +88,7 @@ def test_referenced_files_and_tests_exist(document: str) -> None:
     "target", ["nowhere.md", "architecture.md#no-heading", "../LICENSE/x", "#no-heading"]
 )
 def test_broken_link_is_detected(target: str) -> None:
-    assert _missing_link("docs/scenarios.md", target)
+    assert _missing_link("docs/reference/scenarios.md", target)
 
 
 @pytest.mark.parametrize("path", ["driver/none.py", "tests/docs/blocks.py::test_none", "docs/none"])
@@ -98,7 +98,7 @@ def test_missing_path_is_detected(path: str) -> None:
 
 def test_links_and_paths_are_extracted() -> None:
     assert "LICENSE" in {target for _, target in _links("README.md")}
-    assert "driver/rpcs.py" in {path for _, path in _paths("docs/architecture.md")}
+    assert "driver/rpcs.py" in {path for _, path in _paths("docs/project/architecture.md")}
 
 
 def test_every_document_can_be_reached_from_the_readme() -> None:

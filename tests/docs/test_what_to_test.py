@@ -1,4 +1,4 @@
-"""Each command in the checklist of docs/what-to-test.md has the effect that its row describes."""
+"""Each command in docs/guides/what-to-test.md has the effect that its row describes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ from tests.waiting import wait_until
 NODE = "i-worker-1"
 VOLUME = f"{NODE}-published-1"
 
-COMMANDS = {code for _, cells in tables("docs/what-to-test.md") for code in codes_in(cells[-1])}
+COMMANDS = {
+    code for _, cells in tables("docs/guides/what-to-test.md") for code in codes_in(cells[-1])
+}
 
 REQUESTS = {
     "capabilities": ("Controller", "ControllerGetCapabilities", {}),

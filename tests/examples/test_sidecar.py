@@ -1,4 +1,4 @@
-"""Follow docs/test-a-go-sidecar.md in a copy of examples/sidecar. These tests need micromamba."""
+"""Follow docs/guides/test-a-go-sidecar.md in a copy of examples/sidecar. It needs micromamba."""
 
 import os
 import re
@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.extended, pytest.mark.go, pytest.mark.micromamba, pyte
 
 EXAMPLE = ROOT / "examples" / "sidecar"
 WORKFLOW = EXAMPLE / ".github" / "workflows" / "test.yml"
-GUIDE = blocks_of("docs/test-a-go-sidecar.md")
+GUIDE = blocks_of("docs/guides/test-a-go-sidecar.md")
 START, EXPLORE, FAIL, SWITCH = (block for block in GUIDE if block.language == "sh")
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.explore import orchestrator
 
-GUIDE = Path(__file__).parents[2] / "docs/test-a-python-orchestrator.md"
+GUIDE = Path(__file__).parents[2] / "docs/guides/test-a-python-orchestrator.md"
 THREE_ZONES = pytest.mark.mockdriver(scenario="three-zones")
 
 

@@ -1,4 +1,4 @@
-"""A new module outside the checkout imports the Go module with the commands of docs/go.md."""
+"""A new module outside the checkout imports the Go module as docs/reference/go.md says."""
 
 import re
 import shutil
@@ -22,7 +22,9 @@ def commit(repository):
 
 
 def documented_commands(word):
-    (text,) = [b.text for b in blocks_of("docs/go.md") if b.language == "sh" and word in b.text]
+    (text,) = [
+        b.text for b in blocks_of("docs/reference/go.md") if b.language == "sh" and word in b.text
+    ]
     return text
 
 

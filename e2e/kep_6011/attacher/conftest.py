@@ -114,7 +114,7 @@ def working_attacher(cluster, run, request):
             sections = [("error", str(error)), *environment_sections(environment)]
     request.session.shouldfail = reason = f"{attacher.name} cannot register any node"
     details = "".join(f"\n\n{title}:\n{text}" for title, text in sections)
-    pytest.fail(f"{reason}. See docs/test-an-attacher.md.{details}", pytrace=False)
+    pytest.fail(f"{reason}. See docs/kubernetes/test-an-attacher.md.{details}", pytrace=False)
 
 
 def touched_entry(kep, node):
