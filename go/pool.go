@@ -31,6 +31,11 @@ var pool struct {
 // every client of Driver.Endpoint before the test ends, or its calls will reach the next test.
 func Reuse(t testing.TB, options ...string) *Driver {
 	t.Helper()
+	return reuse(t, options).checkScenario(t)
+}
+
+func reuse(t testing.TB, options []string) *Driver {
+	t.Helper()
 	if driver := exploredDriver(t, options); driver != nil {
 		return driver
 	}

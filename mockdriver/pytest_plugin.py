@@ -75,8 +75,10 @@ class MockdriverFactory:
 
         chosen = DEFAULT_SCENARIO if scenario is None else scenario
         source = scenario_source(chosen, self._directory)
-        self.used.append(self._pool.lend(source, known_options(options)))
-        return self.used[-1]
+        driver = self._pool.lend(source, known_options(options))
+        self.used.append(driver)
+        driver._check_scenario()
+        return driver
 
 
 _FACTORIES = pytest.StashKey[list[MockdriverFactory]]()

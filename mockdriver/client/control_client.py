@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from copy import copy
 from pathlib import Path
 from typing import Literal, Self, TypedDict, Unpack
 
@@ -18,7 +19,7 @@ from mockdriver.client.marks import Numbering, current_number
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.client.timeline import Timeline, missing_events
-from mockdriver.client.warning_reporter import WarningReporter
+from mockdriver.client.warning_reporter import WarningReporter, response_warnings
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
 
@@ -54,7 +55,12 @@ class Cloud(control_rpcs.Cloud):
     "SlotsExhausted". Where a call accepts it, `force=True` skips checks such as the slot limit.
     """
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: Connection, warnings: WarningReporter | None = None) -> None:
+        reporter = warnings or WarningReporter()
+        connection = copy(connection)  # The other services share only the channel.
+        connection.on_response = lambda response: reporter.notify(
+            [*response_warnings(response), *getattr(response, "notices", ())]
+        )
         super().__init__(connection)
         self._deadline_seconds = connection.deadline_seconds
 
@@ -127,7 +133,7 @@ class ControlClient:
         self.warnings = WarningReporter(strict)
         """Reports warnings for convenience methods such as `calls` and `faults.add`.
 
-        Calling an RPC directly reports nothing: its warnings are only a field of the response.
+        The RPCs of `cloud` report their warnings as notices. Other RPCs only return them.
         """
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self._is_closed = False
@@ -136,7 +142,7 @@ class ControlClient:
         """The server address, for example `unix:///run/csi.sock`."""
         self.channel: grpc.Channel = connection.channel
         """The gRPC channel, for use with your own stubs."""
-        self.cloud = Cloud(connection)
+        self.cloud = Cloud(connection, self.warnings)
         """Reads cloud resources and changes them out of band."""
         self.faults = Faults(connection, self.warnings)
         """Fault injection and barriers."""

@@ -66,6 +66,8 @@ class Connection:
         self.deadline_seconds = deadline_seconds
         self.error = error
         self.channel = open_channel(path)
+        self.on_response: Callable[[Any], None] = lambda response: None
+        """Receives the response of each blocking call."""
 
 
 class RpcCallable(Generic[_P, _Request, _Result]):
@@ -131,6 +133,7 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
         except grpc.RpcError as error:
             # Omit gRPC's stack frames, which only clutter the report of a failed test.
             raise self._failed(error) from None
+        self._connection.on_response(response)
         return response
 
     @property

@@ -60,20 +60,28 @@ class WarningReporter:
         """
         if warnings and self._is_strict and may_raise:
             raise StrictModeError("\n  ".join(["warnings are errors in strict mode:", *warnings]))
+        self._emit(warnings, opted_out=self._opted_out)
+
+    def notify(self, notices: Sequence[str]) -> None:
+        """Print or log notices, which are warnings that fail no test, even in strict mode."""
+        self._emit(notices, opted_out=True)
+
+    def check(self, response: _Response) -> _Response:
+        """Report the warnings and notices in a control API response, and return the response."""
+        self.notify(getattr(response, "notices", ()))
+        self.report(response_warnings(response), may_raise=getattr(response, "met", True))
+        return response
+
+    def _emit(self, warnings: Sequence[str], *, opted_out: bool) -> None:
         for text in map(printable, warnings):
             # The root logger's handlers are bypassed, because tests assert on what they capture.
             record = logging.makeLogRecord(
-                {"msg": text, "levelno": logging.WARNING, "opted_out": self._opted_out}
+                {"msg": text, "levelno": logging.WARNING, "opted_out": opted_out}
             )
             for handler in _log.handlers:
                 handler.handle(record)
             if not _log.handlers:
                 self._print_once(text)
-
-    def check(self, response: _Response) -> _Response:
-        """Report the warnings in a control API response, and return the response."""
-        self.report(response_warnings(response), may_raise=getattr(response, "met", True))
-        return response
 
     def _print_once(self, text: str) -> None:
         if (key := _CHANGING_NUMBERS.sub("", text)) not in self._printed:

@@ -12,6 +12,7 @@ from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.journal_service import Mark
 from mockdriver.control.messages import required
+from mockdriver.control.starting_warnings import starting_warnings
 from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.faults.pattern import Pattern
 from mockdriver.mounts.mount_table import MountRecord
@@ -39,6 +40,7 @@ class StateService:
     def GetServer(self, request: pb.GetServerRequest, caller: CallContext) -> pb.Server:
         server_state = self._state
         config, endpoints = server_state.driver.config, server_state.endpoints
+        warnings, notices = starting_warnings(server_state)
         return pb.Server(
             version=mockdriver.__version__,
             driver_name=config.name,
@@ -50,6 +52,8 @@ class StateService:
             serves_nodes=endpoints.serves_nodes,
             control_endpoint=endpoints.control,
             shipped_scenarios=shipped.names(),
+            scenario_warnings=warnings,
+            scenario_notices=notices,
         )
 
     def GetScenario(self, request: pb.GetScenarioRequest, caller: CallContext) -> pb.Scenario:

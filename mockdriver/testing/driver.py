@@ -63,7 +63,13 @@ def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
     source, options = scenario_source(scenario), known_options(options)
-    return explored_driver(source, options) or Driver(source, options)
+    driver = explored_driver(source, options) or Driver(source, options)
+    try:
+        driver._check_scenario()
+    except BaseException:
+        driver._discard()
+        raise
+    return driver
 
 
 _DEPRECATED = {
@@ -274,6 +280,16 @@ class Driver(ServerProcess):
         self._strict = strict
         self.control.warnings.set_strict(strict)
 
+    def _check_scenario(self) -> None:
+        """Report the warnings about the scenario that the test starts with."""
+        reporter = self.control.warnings
+        if flag_value(self._options.get("serve_options", ()), "--scenario"):
+            reporter.report(["serve_options: --scenario is ignored; use the option `scenario`"])
+        with suppress(ControlError):  # `serve_options` can move the control API.
+            server = self.control.state.GetServer()
+            reporter.notify(server.scenario_notices)
+            reporter.report(server.scenario_warnings)
+
     def _end_test(self) -> None:
         """Clear the faults, which releases any held calls. Raises ControlError."""
         # The next test must not inherit a client that this one has closed.
@@ -310,7 +326,7 @@ class Driver(ServerProcess):
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
         response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
         self._source = source
-        self.control.warnings.report(response.warnings)
+        self.control.warnings.check(response)
 
     # ------------------------------------------------------------------------------------- process
 

@@ -31,6 +31,7 @@ REPORT = Row(
     (r"timeline of volume \S+ \(pvc-1\)", "calls of", "CreateVolume", "log of"),
     (r"timeline of volume \S+ \(pvc-2\)", "Identity/Probe", "Probe OK"),
 )
+IGNORED_SETTING = Row("fail", ("strict mode", "provider_capabilities: has no effect"))
 TABLE = {
     "start_timeout": Row("fail", ("was not ready within 0.001 s", "its log")),
     "failed_start": Row("fail", ("exited before it was ready", "its log", "three-zones")),
@@ -48,6 +49,9 @@ TABLE = {
     "subtest_fault_fires_later": Row("pass", absent=("never fired",)),
     "subtest_fault_never_fires": Row("fail", ("strict mode", "on Probe never fired")),
     "scenario_fault_never_fires": Row("fail", ("strict mode", "never fired")),
+    "scenario_warning_at_start": IGNORED_SETTING,
+    "scenario_warning_at_reuse": IGNORED_SETTING,
+    "scenario_notice": Row("pass", ("is on without GET_NODE_INFO",)),
 }
 SLOW_TABLE = {"stop_timeout": Row("pass", ("killed: true",))}
 
@@ -73,6 +77,7 @@ def run_python(pytester):
             name = report.nodeid.partition("::test_")[2]
             outcomes[name] = "pass" if report.passed and outcomes.get(name) != "fail" else "fail"
             output[name] += "\n".join([report.longreprtext, *map("\n".join, report.sections)])
+            output[name] += "\n".join(getattr(report, "mockdriver_warnings", ()))
         return outcomes, output
 
     return run

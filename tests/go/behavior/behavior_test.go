@@ -165,4 +165,9 @@ func TestBehavior(t *testing.T) {
 	t.Run("scenario_fault_never_fires", func(t *testing.T) {
 		mockdriver.Reuse(t, "--scenario", "attach-fails-twice")
 	})
+	ignoredSetting := filepath.Join(t.TempDir(), "scenario.yaml")
+	must(t, os.WriteFile(ignoredSetting, []byte("{scenario: s, driver: {provider_capabilities: true}}"), 0o600))
+	t.Run("scenario_warning_at_start", func(t *testing.T) { mockdriver.Reuse(t, "--scenario", ignoredSetting) })
+	t.Run("scenario_warning_at_reuse", func(t *testing.T) { mockdriver.Reuse(t, "--scenario", ignoredSetting) })
+	t.Run("scenario_notice", func(t *testing.T) { mockdriver.Start(t, "--capability", "GET_NODE_INFO=off") })
 }

@@ -15,6 +15,7 @@ import pytest
 from mockdriver.testing import start
 
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
+IGNORED_SETTING = "{scenario: s, driver: {provider_capabilities: true}}"
 previous = {}
 
 
@@ -141,3 +142,17 @@ def test_subtest_fault_never_fires(strict, mockdriver, subtests):
 @pytest.mark.mockdriver("attach-fails-twice")
 def test_scenario_fault_never_fires(strict, mockdriver):
     pass
+
+
+@pytest.mark.mockdriver(IGNORED_SETTING, seed=1)
+def test_scenario_warning_at_start(strict, mockdriver):
+    pass
+
+
+@pytest.mark.mockdriver(IGNORED_SETTING, seed=1)
+def test_scenario_warning_at_reuse(strict, mockdriver):
+    pass
+
+
+def test_scenario_notice(strict):
+    start(capabilities={"GET_NODE_INFO": False}).stop()
