@@ -64,6 +64,8 @@ class MockdriverFactory:
         self._directory = directory
         self.used: list[Driver] = []
         """All drivers that the test has used."""
+        self._given: set[str] = set()
+        """The names of the options that the test has passed."""
 
     def __call__(self, scenario: Scenario | None = None, **options: Unpack[ServeOptions]) -> Driver:
         """Return a ready driver that runs in a separate process.
@@ -73,6 +75,7 @@ class MockdriverFactory:
         """
         from mockdriver.testing.options import DEFAULT_SCENARIO, known_options, scenario_source
 
+        self._given.update(options, () if scenario is None else ["scenario"])
         chosen = DEFAULT_SCENARIO if scenario is None else scenario
         source = scenario_source(chosen, self._directory)
         driver = self._pool.lend(source, known_options(options))
@@ -128,10 +131,26 @@ def mockdriver(request: pytest.FixtureRequest, _mockdriver_pool: Pool) -> Iterat
 
     Tests reuse the process, and its state is reset between them. Configure it with
     `@pytest.mark.mockdriver(scenario="three-zones", nodes="*")` on the test, class or module. The
-    closest marker takes precedence.
+    closest marker takes precedence. To run a test with several scenarios, use
+    `@pytest.mark.parametrize("mockdriver", [...], indirect=True)`.
     """
+    options = _marker_options(request.node)
+    if _has_scenario_parameter(request):
+        options["scenario"] = request.param
+    _report_discarded_capabilities(request.node)
     with _factory_for_test(request, _mockdriver_pool) as factory:
-        yield factory(**_marker_options(request.node))
+        yield factory(**options)
+
+
+# ----------------------------------------------------------------------------------------- markers
+
+
+def _has_scenario_parameter(request: pytest.FixtureRequest) -> bool:
+    if not hasattr(request, "param"):
+        return False
+    # A user's fixture that overrides `mockdriver` gets the same parameter, and may read it.
+    _, *overrides = request.node._fixtureinfo.name2fixturedefs[MARKER]
+    return not any("request" in fixture.argnames for fixture in overrides)
 
 
 def _marker_options(item: pytest.Item) -> dict[str, Any]:
@@ -148,6 +167,42 @@ def _marker_options(item: pytest.Item) -> dict[str, Any]:
     return options
 
 
+def _report_discarded_capabilities(item: pytest.Item) -> None:
+    from mockdriver.client.warning_reporter import WarningReporter
+
+    settings = [marker.kwargs.get("capabilities") for marker in item.iter_markers(MARKER)]
+    names = [set(setting) for setting in settings if isinstance(setting, Mapping)]
+    if names and (discarded := set.union(*names) - names[0]):
+        notice = "capabilities: the closest marker replaces the outer marker's, and omits"
+        WarningReporter().notify([f"{notice} {', '.join(sorted(discarded))}"])
+
+
+def _report_unread_markers(item: pytest.Item) -> None:
+    """Warn about the options in a test's markers that none of its drivers has received."""
+    factories = [factory for factory in item.stash.get(_FACTORIES, []) if factory.used]
+    unread = set()
+    for node, marker in item.iter_markers_with_node(MARKER):
+        # A marked module or class may also have tests that need no driver.
+        if node is item or factories:
+            options = dict(zip(["scenario"], marker.args, strict=False)) | dict(marker.kwargs)
+            unread |= {name for name, value in options.items() if value is not None}
+    if unread := unread.difference(["strict"], *(factory._given for factory in factories)):
+        from mockdriver.client.warning_reporter import WarningReporter
+
+        warning = (
+            f"@pytest.mark.{MARKER} sets {', '.join(sorted(unread))}, but only the `mockdriver` "
+            "fixture reads the marker, and this test does not use it"
+        )
+        WarningReporter(_marker_options(item).get("strict")).report([warning])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    yield
+    if MARKER not in getattr(item, "fixturenames", ()):
+        _report_unread_markers(item)
+
+
 # ---------------------------------------------------------------------------------------- warnings
 
 
@@ -156,7 +211,7 @@ class _WarningCollector(logging.Handler):
         super().__init__()
         self.pending: dict[str, bool] = {}
         """The warnings since the last test report. The value says whether strict mode fails the
-        test for the warning. It is False if the client was configured with `strict=False`."""
+        test for the warning. It is False for a notice, and for a client with `strict=False`."""
 
     def emit(self, record: logging.LogRecord) -> None:
         self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
