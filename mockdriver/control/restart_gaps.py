@@ -1,8 +1,8 @@
 """Decides, for every verdict, whether a restart lost calls that could change it.
 
 A request without `after` covers the calls since the journal was last cleared, and a restart does
-not count as clearing it. A request with `after` is not handled here: a later mark has no gap, and
-the journal itself reports an earlier one (see `Journal.gap`).
+not count as clearing it. If `after` is a mark from before a restart, the journal reports that
+itself (see `Journal.gap`), and `excuse_earlier_mark` withdraws the warning where nothing is lost.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from mockdriver.control.verdict_rpcs import reported_findings
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.journal.entry import RUNNING
 from mockdriver.journal.filters import CallFilter
+from mockdriver.journal.journal import RESTART_STRIDE, Journal
 from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.journal.summary import SummaryRecord
 
@@ -43,6 +44,26 @@ def add_restart_gap(rpc: str, request: Any, response: Any, earlier: SummaryRecor
             f"the server restarted, and the result does not cover its earlier {calls}; {advice}"
         )
         response.warnings.append(response.restart_gap)
+
+
+def excuse_earlier_mark(rpc: str, request: Any, response: Any, journal: Journal) -> None:
+    """Remove the warning that `after` precedes a restart, if the verdict is complete anyway."""
+    if rpc not in ("WaitForCalls", "ExpectCalls", "VerifyRules"):
+        return
+    after = getattr(request, "filter", request).after
+    starts_at_restart = journal.window_start % RESTART_STRIDE == 0
+    if not (after and starts_at_restart and max(after, 0) < journal.window_start):
+        return
+    if rpc == "VerifyRules":
+        # A state file keeps only the first violation of each rule, which would hide a later one.
+        kept = reported_findings(request, journal.earlier.findings)
+        may_hide = journal.earlier.lost_findings or any(item.sequence <= after for item in kept)
+        is_complete = journal.cleared_through <= max(after, 0) and not may_hide
+    else:  # An upper bound is never met with such a mark.
+        is_complete = rpc == "WaitForCalls" or response.met
+    if is_complete:
+        reason = journal.outside_window(after)
+        response.warnings[:] = [text for text in response.warnings if not text.endswith(reason)]
 
 
 def _count(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:

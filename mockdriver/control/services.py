@@ -20,7 +20,7 @@ from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.name_warnings import add_warnings, drop_joined_nodes
-from mockdriver.control.restart_gaps import add_restart_gap
+from mockdriver.control.restart_gaps import add_restart_gap, excuse_earlier_mark
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
@@ -92,6 +92,7 @@ class ControlServices:
             response = self._changes.record(service, rpc, request, lambda: method(request, caller))
         add_warnings(rpc, request, response, self._state)
         add_restart_gap(rpc, request, response, self._state.journal.earlier)
+        excuse_earlier_mark(rpc, request, response, self._state.journal)
         return GetMessageClass(descriptor.output_type)() if response is None else response
 
     def _stream(self, responses: Iterator[Message]) -> Iterator[Message]:
