@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from secrets import token_hex  # noqa: TID251 - barrier names must differ between processes
 from typing import Self, TypeVar, Unpack
 from weakref import WeakValueDictionary
 
@@ -35,6 +35,7 @@ class Faults(control_rpcs.Faults):
         super().__init__(connection)
         self._warnings = warnings or WarningReporter()
         self._handles = WeakValueDictionary[str, ActiveFault]()
+        self._get_server = control_rpcs.State(connection).GetServer
 
     @deprecated.accepts_cloud_api
     def add(self, rpc: Target, *, before: str = "", **fault: Unpack[FaultFields]) -> ActiveFault:
@@ -46,7 +47,7 @@ class Faults(control_rpcs.Faults):
 
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
         """Block calls at a barrier until you release them or the `with` block exits."""
-        barrier = f"{rpc}-{next(_BARRIER_NUMBERS)}"
+        barrier = f"{rpc}-{token_hex(4)}"
         if "hold" in conditions:
             self._warnings.report([ignored("hold", conditions["hold"])])
         return self._create(Held, rpc, {**conditions, "hold": barrier})
@@ -56,6 +57,7 @@ class Faults(control_rpcs.Faults):
     ) -> _Handle:
         fault = fault_message(rpc, fields)
         self._warnings.report(blank_warnings(fields, is_fault=True))
+        run_id = "" if fault.name else self._get_server().run_id
         created = self.CreateFault(fault=fault, before=before)
         handle = kind(self, created)
         try:
@@ -67,12 +69,10 @@ class Faults(control_rpcs.Faults):
             # The server reuses generated names after a reset or a restart, so an older handle
             # with this name must not act on the new fault.
             if earlier := self._handles.get(handle.name):
-                earlier._is_stale = True
+                earlier._is_stale = lambda: True
+            handle._is_stale = lambda: self._get_server().run_id != run_id
             self._handles[handle.name] = handle
         return handle
-
-
-_BARRIER_NUMBERS = itertools.count(1)
 
 
 @with_attributes(deprecated.ACTIVE_FAULT)
@@ -82,12 +82,13 @@ class ActiveFault:
     def __init__(self, faults: control_rpcs.Faults, fault: faults_pb2.Fault) -> None:
         self._faults = faults
         self.name = fault.name
-        self._is_stale = False
+        self._is_stale: Callable[[], bool] = lambda: False
 
     def _current(self) -> faults_pb2.Fault:
-        if self._is_stale:
+        fault = self._faults.GetFault(name=self.name)
+        if self._is_stale():
             raise EvidenceMissing(f"{self!r} was discarded, and a newer fault has its name")
-        return self._faults.GetFault(name=self.name)
+        return fault
 
     @property
     def matched(self) -> int:
@@ -104,7 +105,7 @@ class ActiveFault:
 
     def remove(self) -> None:
         """Remove the fault. This does nothing if the fault no longer exists."""
-        if self._is_stale:
+        if self._is_stale():
             return
         try:
             self._faults.DeleteFault(name=self.name)

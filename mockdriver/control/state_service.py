@@ -54,6 +54,7 @@ class StateService:
             shipped_scenarios=shipped.names(),
             scenario_warnings=warnings,
             scenario_notices=notices,
+            run_id=server_state.runtime.id,
         )
 
     def GetScenario(self, request: pb.GetScenarioRequest, caller: CallContext) -> pb.Scenario:

@@ -34,6 +34,8 @@ class Runtime(Protocol):
 
     epoch_seconds: float
     """The Unix time at which `now` returned 0."""
+    id: str = ""
+    """Identifies this run. It is empty if the run is reproducible."""
 
     def now(self) -> float:
         """Return the monotonic seconds since this runtime was created."""

@@ -239,6 +239,7 @@ def test_fault_fields_are_converted_from_python_values(
         "exit": 0,
         "enabled": False,
     }
+    assert fake.requests.pop(0)[0] == "GetServer"
     assert only_request(fake) == ("CreateFault", {"fault": fault, "before": "g"})
 
 
