@@ -24,6 +24,9 @@ var pool struct {
 	idle []*pooledServer
 }
 
+// usedStateFiles is the set of --state files from which a new server would inherit a test's cloud.
+var usedStateFiles sync.Map
+
 // Reuse is like Start, but borrows an idle server that was started with the same flags, and resets
 // it to its scenario. It starts a server only if none is idle, so parallel tests never share one.
 //
@@ -62,7 +65,16 @@ func borrow(options []string) (*pooledServer, error) {
 		started.stop()
 		return nil, fmt.Errorf("a reused server needs the control API on its CSI endpoint: %w", err)
 	}
-	return &pooledServer{server: started, key: key}, nil
+	pooled := &pooledServer{server: started, key: key}
+	if stateFile := absolute(optionValue(options, "state")); stateFile != "" {
+		if _, used := usedStateFiles.LoadOrStore(stateFile, true); used {
+			if err := pooled.reset(); err != nil {
+				pooled.stop()
+				return nil, err
+			}
+		}
+	}
+	return pooled, nil
 }
 
 // poolKey describes everything that a server reads at startup.

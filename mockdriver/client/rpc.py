@@ -8,6 +8,7 @@ hatch_build.py generates the service classes in `control_rpcs.py` and `csi_rpcs.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
 
@@ -53,6 +54,15 @@ def open_channel(path: Address) -> grpc.Channel:
             ("grpc.max_reconnect_backoff_ms", 500),
         ],
     )
+
+
+def reconnect(channel: grpc.Channel, timeout_seconds: float) -> None:
+    """Connect a channel to a server that has restarted, so that its next call does not fail."""
+    # An idle channel may notice only during the first call that its connection is closed.
+    for _ in range(2):
+        with suppress(grpc.RpcError, ValueError):  # A closed channel raises ValueError.
+            check: Any = channel.unary_unary("/grpc.health.v1.Health/Check")
+            check(b"", timeout=timeout_seconds, wait_for_ready=True)
 
 
 class Connection:

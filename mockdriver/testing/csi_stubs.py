@@ -14,6 +14,8 @@ from mockdriver.client.rpc import Connection
 if TYPE_CHECKING:
     from types import ModuleType
 
+    import grpc
+
     from mockdriver.client import csi_rpcs
 
 DEADLINE_SECONDS = 60.0
@@ -52,9 +54,13 @@ class CsiStubs:
         return node
 
     def close(self) -> None:
+        """Close the stubs' channels."""
         self._is_closed = True
-        for connection in self._connections.values():
-            connection.channel.close()
+        for channel in self._channels():
+            channel.close()
+
+    def _channels(self) -> list[grpc.Channel]:
+        return [connection.channel for connection in self._connections.values()]
 
     def _connection(self, node_id: str, path: Path) -> Connection:
         if node_id not in self._connections:

@@ -26,7 +26,7 @@ from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.marks import Numbering
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.rpc import Connection, open_channel
+from mockdriver.client.rpc import Connection, open_channel, reconnect
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import state_pb2
 from mockdriver.deprecated import Attribute, with_attributes
@@ -49,7 +49,7 @@ from mockdriver.testing.options import (
 from mockdriver.testing.process import ServerProcess
 
 _FLUSH_SECONDS = 5.0
-"""The timeout for flushing the log and checking faults, in case the server hangs."""
+"""The timeout for flushing the log, checking faults and reconnecting, in case the server hangs."""
 
 Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
@@ -147,7 +147,8 @@ class Driver(ServerProcess):
     def channel(self, node_id: str | None = None) -> grpc.Channel:
         """Open a gRPC channel to the endpoint or to a node's socket, for your own stubs.
 
-        The channel closes when the driver stops. Raises LookupError if the node has no socket.
+        The channel closes when the driver stops or the next test gets it. Raises LookupError if the
+        node has no socket.
         """
         path = self.socket if node_id is None else socket_of(node_id, self.node_sockets)
         self._channels.append(open_channel(path))
@@ -292,11 +293,7 @@ class Driver(ServerProcess):
 
     def _end_test(self) -> None:
         """Clear the faults, which releases any held calls. Raises ControlError."""
-        # The next test must not inherit a client that this one has closed.
-        if self._control is not None and self._control._is_closed:
-            self._control = None
-        if self._csi is not None and self._csi._is_closed:
-            self._csi = None
+        self._forget_closed_clients()
         self._last_sequence = self.mark()
         self.control.faults.ClearFaults()
 
@@ -306,6 +303,8 @@ class Driver(ServerProcess):
         if source != self._starting_source:
             test.scenario.name, test.scenario.yaml = source.name, source.yaml
         self.control.state.Reset.within(self._start_timeout_seconds)(next_test=test)
+        while self._channels:
+            self._channels.pop().close()
         self._numbering.earlier_calls += max(self._last_sequence, 0)
         self._source = self._starting_source = source
         self._log_start = self._log.stat().st_size
@@ -357,11 +356,16 @@ class Driver(ServerProcess):
     def restart(self) -> None:
         """Restart the process on the same sockets. This discards all state unless --state is set.
 
-        To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
+        Stubs and channels keep working, and added faults are lost. To restart only the driver and
+        keep the cloud, call `driver.control.state.RestartDriver()`.
         """
         self._shut_down()
         self._restarts += 1
         self._start()
+        self._forget_closed_clients()
+        stub_channels = self._csi._channels() if self._csi else []
+        for channel in (self.control.channel, *stub_channels, *self._channels):
+            reconnect(channel, _FLUSH_SECONDS)
         self._lost_faults = self._query_unfired(added_only=True)
 
     def stop(self) -> None:
@@ -372,6 +376,10 @@ class Driver(ServerProcess):
             self._discard()
 
     def _discard(self) -> None:
+        for connection in (self._control, self._csi, *self._channels):
+            if connection is not None:
+                connection.close()
+        self._forget_closed_clients()
         self._shut_down()
         self._remove()
 
@@ -399,12 +407,14 @@ class Driver(ServerProcess):
         self._starting_source = self._source
 
     def _shut_down(self) -> None:
-        for connection in (self._control, self._csi, *self._channels):
-            if connection is not None:
-                connection.close()
-        self._control = self._csi = None
-        self._channels.clear()
         self._terminate(self._options.get("grace_seconds", GRACE_SECONDS))
+
+    def _forget_closed_clients(self) -> None:
+        """Make `control` and `csi` return new clients if the test has closed them."""
+        if self._control is not None and self._control._is_closed:
+            self._control = None
+        if self._csi is not None and self._csi._is_closed:
+            self._csi = None
 
 
 class ExploredDriver(Driver, ExploredProcess):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mockdriver.client import ControlError
 from mockdriver.testing.driver import Driver, ExploredDriver, explored_driver
-from mockdriver.testing.options import ScenarioSource, ServeOptions
+from mockdriver.testing.options import ScenarioSource, ServeOptions, flag_value
 
 MAX_IDLE = 8
 """The maximum number of idle drivers that are kept for reuse."""
@@ -17,6 +17,8 @@ class Pool:
 
     def __init__(self) -> None:
         self._idle: list[Driver] = []
+        self._used_state_files: set[str] = set()
+        """The --state files that hold the cloud of a test that has ended."""
 
     def lend(self, source: ScenarioSource, options: ServeOptions) -> Driver:
         """Return a driver with these options, in the initial state of the scenario.
@@ -49,8 +51,22 @@ class Pool:
                     finally:
                         driver._discard()
                 else:
+                    self._used_state_files.discard(_state_file(options))
                     return driver
-        return Driver(source, options)
+        return self._start(source, options)
+
+    def _start(self, source: ScenarioSource, options: ServeOptions) -> Driver:
+        """Start a driver that does not inherit an earlier test's cloud through a state file."""
+        state_file = _state_file(options)
+        if state_file not in self._used_state_files:
+            return Driver(source, options)
+        for holder in [idle for idle in self._idle if _state_file(idle._options) == state_file]:
+            self._idle.remove(holder)
+            holder._discard()
+        driver = Driver(source, options)
+        driver._begin_test(source)
+        self._used_state_files.remove(state_file)
+        return driver
 
     def give_back(self, driver: Driver) -> None:
         """Return a driver to the pool, and clear its faults, which releases any held calls.
@@ -59,6 +75,8 @@ class Pool:
         """
         if isinstance(driver, ExploredDriver):
             return  # `explore` has yet to examine it, and starts a new one for the next test.
+        if state_file := _state_file(driver._options):
+            self._used_state_files.add(state_file)
         try:
             driver._end_test()
         except ControlError:
@@ -71,3 +89,7 @@ class Pool:
     def close(self) -> None:
         while self._idle:
             self._idle.pop()._discard()
+
+
+def _state_file(options: ServeOptions) -> str:
+    return flag_value(options.get("serve_options", ()), "--state")
