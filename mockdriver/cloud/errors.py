@@ -188,6 +188,15 @@ class InstanceNotRunning(CloudError):
     text = "instance {instance} is stopped"
 
 
+class TooManyFreeSlots(CloudError):
+    instance: str
+    limit: int
+    text = (
+        "instance {instance} cannot be filled, because it has no limit or more than {limit} free "
+        "slots; give it a type with fewer slots"
+    )
+
+
 class DiskTypeInUse(CloudError):
     name: str
     users: Sequence[str]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -15,6 +16,7 @@ from mockdriver.cloud.errors import (
     InstanceTypeInUse,
     NetworkInterfaceNotFound,
     TooManyAttachments,
+    TooManyFreeSlots,
     ZoneInUse,
 )
 from mockdriver.cloud.resources import (
@@ -33,6 +35,8 @@ from mockdriver.cloud.resources import (
 )
 from mockdriver.cloud.store import Store, Transitioning
 from mockdriver.cloud.transitions import IMMEDIATELY, Pending, Transition, Transitions
+
+MAX_SLOTS_TO_FILL = 1_000
 
 DiskToAttach = tuple[str, Mapping[str, str]]
 """The id of a disk, and the tags of its attachment."""
@@ -216,6 +220,22 @@ class Operator:
             store.instances.put(instance)
             store.zones.put(Zone(instance.zone))
             return instance
+
+    def fill_instance(self, id: str) -> list[str]:
+        """Attach a new disk to each free slot, and return their ids. Raises TooManyFreeSlots."""
+        with self._core as store:
+            instance = store.instances[id]
+            slots, used = store.type_of(instance).slots, store.slot_users(instance)
+            if slots is None or slots - used > MAX_SLOTS_TO_FILL:
+                raise TooManyFreeSlots(id, MAX_SLOTS_TO_FILL)
+            names = (f"vol-filler-{n}" for n in itertools.count(1))
+            unused = (name for name in names if name not in store.disks)
+            disks = [next(unused) for _ in range(slots - used)]
+            for disk in disks:
+                # The disks have no type, so that the limit of a disk type cannot leave slots free.
+                store.disks.add(Disk(disk, instance.zone, size_gib=1))
+                attaching.attach(store, disk, id)
+            return disks
 
     def terminate_instance(self, id: str) -> None:
         """Delete an instance, its interfaces and its boot disk. Other disks detach immediately.

@@ -375,6 +375,11 @@ class CloudService:
         self._operator.terminate_instance(request.id)
         self._drop_mounts(request.id)
 
+    def FillInstance(self, request: pb.FillInstanceRequest, caller: CallContext) -> Any:
+        required(request, "id")
+        self._admit(request.id)
+        return pb.FillInstanceResponse(disks=self._operator.fill_instance(request.id))
+
     def _admit(self, node_id: str) -> None:
         """Let a node join, so that a test can prepare it before the CO's first call."""
         self._state.driver.joining.admit(node_id)

@@ -64,6 +64,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.InstanceTypeInUse: Code.FAILED_PRECONDITION,
     cloud.DiskTypeInUse: Code.FAILED_PRECONDITION,
     cloud.InstanceNotRunning: Code.FAILED_PRECONDITION,
+    cloud.TooManyFreeSlots: Code.FAILED_PRECONDITION,
     cloud.DiskTypeNotFound: Code.NOT_FOUND,
     cloud.DiskTypeNotSupported: Code.INVALID_ARGUMENT,
     cloud.DiskTypeLimitExceeded: Code.RESOURCE_EXHAUSTED,

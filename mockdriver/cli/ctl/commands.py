@@ -79,6 +79,7 @@ def attach(session: Session, args: Args) -> None:
     Add `wait` to block until the transition finishes, `immediately` to skip the transition,
     `force` to bypass the cloud's checks, or `published` to record the attachment as made by the CO.
     """
+    _hint_about_interface(session, "Attach", args, "add-eni")
     call_and_print(session, "Attach", args)
 
 
@@ -88,7 +89,52 @@ def detach(session: Session, args: Args) -> None:
 
     `wait`, `immediately` and `force` work as they do for `ctl attach`.
     """
+    _hint_about_interface(session, "Detach", args, "remove-eni")
     call_and_print(session, "Detach", args)
+
+
+def _hint_about_interface(session: Session, rpc: str, args: Args, command: str) -> None:
+    """Point to `command` if the request's disk is named like a network interface."""
+    if re.search(r"\beni\d*\b", requests.read(session.rpc(rpc), args).disk, re.IGNORECASE):
+        hint = f"hint: this command is for disks; for a network interface, use `ctl {command}`"
+        click.echo(hint, err=True)
+
+
+@subcommand("INSTANCE", "ctl fill i-worker-1", rpc="FillInstance")
+def fill(session: Session, args: Args) -> None:
+    """Fill an instance's free slots with out-of-band disks.
+
+    The next ControllerPublishVolume finds the node full. To free a slot, `ctl detach` one of the
+    disks.
+    """
+    call_and_print(session, "FillInstance", args)
+
+
+@subcommand(
+    "INSTANCE [ID|COUNT]",
+    "ctl add-eni i-worker-1",
+    "ctl add-eni i-worker-1 3",
+    rpc="AddNetworkInterface",
+)
+def add_eni(session: Session, args: Args) -> None:
+    """Add a network interface (ENI) to an instance.
+
+    It uses a slot if the instance type sets network_interfaces_share_slots.
+    """
+    _change_interfaces(session, "AddNetworkInterface", args)
+
+
+@subcommand("INSTANCE [ID|COUNT]", "ctl remove-eni i-worker-1", rpc="RemoveNetworkInterface")
+def remove_eni(session: Session, args: Args) -> None:
+    """Remove a network interface (ENI), by default the newest."""
+    _change_interfaces(session, "RemoveNetworkInterface", args)
+
+
+def _change_interfaces(session: Session, rpc: str, args: Args) -> None:
+    args = [*args[:1], *(f"count={arg}" if arg.isdecimal() else arg for arg in args[1:])]
+    call_rpc(session, rpc, args)
+    instance = session.rpc("GetInstance")(id=requests.read(session.rpc(rpc), args).instance)
+    views.show("interfaces", views.to_dict(instance), output_format())
 
 
 @subcommand("INSTANCE", rpc="StopInstance")

@@ -137,7 +137,7 @@ def subcommand(
         text = cleandoc(function.__doc__ or "")
         if examples:
             text = "\n".join([text, "", "\b", *examples])
-        command = _Command(function.__name__, callback=run, help=text)
+        command = _Command(function.__name__.replace("_", "-"), callback=run, help=text)
         command.rpc = rpc
         command.params = [
             click.Argument(["args"], nargs=-1, metavar=metavar, shell_complete=shell_complete),

@@ -235,6 +235,20 @@ def _instance(instance: Data) -> None:
     _legend([instance])
 
 
+def _interfaces(instance: Data) -> None:
+    interfaces, (usage, diagram) = instance["network_interfaces"], _slots(instance)
+    _generic_view({"network_interfaces": interfaces or "none", "slots": f"{usage} {diagram}"})
+    if interfaces and "N" not in diagram:
+        _hint("network interfaces use slots only if the type sets network_interfaces_share_slots")
+
+
+def _filled(response: Data) -> None:
+    if disks := response["disks"]:
+        _line(f"the instance is full after attaching {plural(len(disks), 'disk')}: {_text(disks)}")
+    else:
+        _line("the instance was already full")
+
+
 def _power_state(instance: Data) -> None:
     _line(f"instance {instance['id']} is {instance['state']}")
 
@@ -440,6 +454,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ExpectNoLeaks": _leaks,
     "VerifyRules": _rules,
     "ExportScenario": _file,
+    "FillInstance": _filled,
     "GetInstance": _instance,
     "GetScenario": _file,
     "ListCalls": _calls,
@@ -452,6 +467,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "WaitForCalls": _calls,
     "count": lambda response: _line(str(response["count"])),
     "faults": _faults,
+    "interfaces": _interfaces,
     "mark": lambda response: _line(str(response["sequence"])),
     "release": _released,
     "volumes": _volumes,

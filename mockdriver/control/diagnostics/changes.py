@@ -147,6 +147,8 @@ class ChangeLog:
         elif change.rpc == "AddInstance":
             disks = tuple(item.disk for item in response.attachments)
             change = replace(change, affected_volumes=disks)
+        elif change.rpc == "FillInstance":
+            change = replace(change, affected_volumes=tuple(response.disks))
         elif change.rpc == "ClearMounts":
             change = replace(
                 change,
@@ -230,6 +232,7 @@ CLOUD_CHANGES: Mapping[str, Callable[[Change, Any, Store], Change]] = {
     **dict.fromkeys(("ChangeInstanceType", "RemoveInstanceType"), _of_instance_type),
     **dict.fromkeys(("AddInstance", "ChangeInstance", "RemoveInstance"), _of_instance),
     **dict.fromkeys(("StopInstance", "StartInstance", "RebootInstance"), _of_instance),
+    "FillInstance": _of_instance,
     **dict.fromkeys(("AddNetworkInterface", "RemoveNetworkInterface"), _of_interface),
     **dict.fromkeys(("AddDisk", "ChangeDisk", "RemoveDisk"), _of_disk),
     **dict.fromkeys(("AddDiskSnapshot", "RemoveDiskSnapshot"), _of_snapshot),
