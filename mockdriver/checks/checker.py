@@ -141,6 +141,7 @@ class RuleChecker:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
         self._driver = self.optional.driver = self._retries.driver = driver
         self._history.capabilities.set_actual(driver.config.capabilities)
+        self._history.reports_published_volumes = driver.config.report_published_volumes
 
     def due_unstages(self) -> list[Violations]:
         """Return the findings that DELETE_BEFORE_UNSTAGE excuses only once an unstage follows."""

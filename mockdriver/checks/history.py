@@ -83,6 +83,7 @@ class History:
         self._cloud = context.cloud
         self._origins = origins
         self.capabilities = ToldCapabilities(context.config.capabilities)
+        self.reports_published_volumes = context.config.report_published_volumes
         self.steps = Steps(context, self.capabilities, journal)
         self.volumes = BoundedDict[str, VolumeHistory](MAX_RECORDS)
         self.snapshots = BoundedDict[str, SnapshotHistory](MAX_RECORDS)
@@ -134,6 +135,10 @@ class History:
     def ids_of(self, node_id: str) -> tuple[str, ...]:
         """Return the IDs by which the CO can know the node that serves a Node RPC."""
         return node_id, *self._other_ids.get(node_id, ())
+
+    def has_volume_list(self, response: csi_pb2.ControllerGetNodeInfoResponse) -> bool:
+        """Return whether a lookup shows what is attached. An omitted list looks empty."""
+        return self.reports_published_volumes or bool(response.published_volumes)
 
     def listed_on(self, node_id: str) -> set[str]:
         """Return the volumes that a node's latest lookup listed."""
@@ -237,7 +242,7 @@ class History:
         if data != self.lookups.get(node_id):  # Periodic lookups rarely show a change.
             self.lookups[node_id] = data
             self.add_node_topology(node_id, response)
-        if volumes := self.steps.volumes_on(node_id):
+        if (volumes := self.steps.volumes_on(node_id)) and self.has_volume_list(response):
             listed = {item.volume_id for item in response.published_volumes}
             for volume_id in list(volumes):
                 self.steps.settle(call, volume_id, node_id, is_listed=volume_id in listed)

@@ -222,6 +222,8 @@ class Retries:
             return list(self._history.steps.nodes_of(call.request.volume_id))
         if call.rpc == "ControllerGetNodeInfo":
             node_id, used = call.node_id, len(response.published_volumes)
+            if not used and not self._history.has_volume_list(response):
+                used = len(self._history.known_attachments(node_id))
         elif call.rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
             node_id, used = response.node_id, len(self._history.known_attachments(response.node_id))
         else:

@@ -137,8 +137,15 @@ class AttachChecks:
         free = limit - listed
         observed = f"limit {limit}, {listed} listed, {count} published"
         observed += f", then {refusal}" if refusal else ""
+        # If the driver omits the list, its limit includes the CSI volumes already on the node.
+        unlisted = 0
+        if refusal and count < free and not (info or self._idle).volumes:
+            unlisted = self._volumes.others_on_node()
+            observed += "; without published_volumes, this check needs a node with no CSI volumes"
         if limit <= 0:
             report.skip(("limit-fits", "limit-tight"), "the driver reports no limit")
+        elif count < free <= count + unlisted:
+            report.skip(("limit-fits", "limit-tight"), observed)
         elif refusal or count >= free:
             report.check("limit-fits", count >= free, observed)
             if count > free or (refusal and count == free):

@@ -269,7 +269,11 @@ class Volumes:
     def _call(self, rpc: str, volume: Volume, **fields: Any) -> None:
         self._plugin.call(rpc, volume_id=volume.id, secrets=self._settings.secrets, **fields)
 
-    def _list(self) -> set[str]:
+    def others_on_node(self) -> int:
+        """Return how many volumes ListVolumes shows on the node, besides the test volumes."""
+        return len(self._list(self._node_id) - {volume.id for volume in self._volumes})
+
+    def _list(self, node_id: str | None = None) -> set[str]:
         ids: set[str] = set()
         if not self._can_list:
             return ids
@@ -278,7 +282,11 @@ class Volumes:
             page = self._plugin.call_with_retries(
                 "ListVolumes", max_entries=_PAGE_SIZE, starting_token=token
             )
-            ids.update(entry.volume.volume_id for entry in page.entries)
+            ids.update(
+                entry.volume.volume_id
+                for entry in page.entries
+                if node_id is None or node_id in entry.status.published_node_ids
+            )
             if not (token := page.next_token):
                 return ids
         raise CallError("ListVolumes", "INVALID_RESPONSE", f"more than {_MAX_PAGES} pages")

@@ -31,7 +31,6 @@ from mockdriver.control.messages import message, required, to_dict
 from mockdriver.control.paging import build_page
 from mockdriver.control.updates import apply_changes
 from mockdriver.control.v1 import cloud_pb2 as pb
-from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import DriverError
@@ -399,7 +398,7 @@ class CloudService:
             topology = self._state.driver.node_topology(instance, store.type_of(instance))
             return message(
                 pb.NodeInfo,
-                volume_limits.controller_side_limit(described, store.type_of(instance)),
+                self._state.driver.node_info(described, store.type_of(instance)),
                 node_id=instance.id,
                 accessible_topology=dict(topology.segments) if topology else {},
             )

@@ -67,6 +67,7 @@ class DriverConfig:
     follow_symlinks: bool = False
     ignored_mount_options: tuple[str, ...] = ()
     instance_template: InstanceTemplate | None = None
+    report_published_volumes: bool = True
 
 
 class DriverContext:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from functools import partial
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import CallContext, Cloud, Instance, InstanceType
+from mockdriver.cloud import CallContext, Cloud, Instance, InstanceDescription, InstanceType
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.context import DriverConfig, DriverContext
 from mockdriver.driver.controller import ControllerService
@@ -20,6 +20,7 @@ from mockdriver.driver.node_metadata import NodeMetadata, require_running
 from mockdriver.driver.observer import CallObserver
 from mockdriver.driver.pipeline import EndProcess, Handler, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
+from mockdriver.driver.volume_limits import NodeInfo, controller_side_limit
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Journal
 from mockdriver.mounts.mount_table import MountTables
@@ -99,6 +100,11 @@ class Driver(DriverContext):
 
     def node_topology(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
         return self.topology.of_node(instance, type_)
+
+    def node_info(self, description: InstanceDescription, type_: InstanceType) -> NodeInfo:
+        """Return the limit and the volumes that ControllerGetNodeInfo would report."""
+        lists_volumes = self.config.report_published_volumes
+        return controller_side_limit(description, type_, lists_volumes=lists_volumes)
 
     def size_of(self, disk_id: str) -> int:
         """Return a disk's size in bytes, without a cloud API call."""

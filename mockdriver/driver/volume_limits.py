@@ -15,13 +15,19 @@ class NodeInfo(NamedTuple):
     published_volumes: tuple[str, ...]
 
 
-def controller_side_limit(description: InstanceDescription, type_: InstanceType) -> NodeInfo:
+def controller_side_limit(
+    description: InstanceDescription, type_: InstanceType, *, lists_volumes: bool = True
+) -> NodeInfo:
     """Return the limit and the volumes that ControllerGetNodeInfo reports.
 
     Only devices without a volume ID, such as network interfaces, are subtracted from the limit.
     Every disk that uses a slot is listed, no matter who attached it, so that the CO can subtract
     the disks that it does not manage (KEP-6011, "volume classification").
+
+    The KEP also lets a driver omit the list. It must then subtract those disks itself.
     """
+    if not lists_volumes:
+        return NodeInfo(node_side_limit(description, type_), ())
     return NodeInfo(
         max_volumes_per_node=slots.max_volumes_per_node(type_, len(description.network_interfaces)),
         published_volumes=tuple([item.disk for item in description.attachments_using_slots(type_)]),

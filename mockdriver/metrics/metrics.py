@@ -31,7 +31,6 @@ import mockdriver
 from mockdriver.cloud import Cloud, Instance, InstanceDescription, InstanceType, slots
 from mockdriver.cloud.errors import InstanceNotFound
 from mockdriver.cloud.store import Store
-from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
@@ -196,7 +195,7 @@ class StateMetrics(Collector):
                 yield NODE_SLOTS, type_.slots, id
             for user in (*USERS, *(user for user in BUILT_IN_USERS if users[user])):
                 yield NODE_SLOT_USERS, users[user], id, user
-            info = volume_limits.controller_side_limit(description, type_)
+            info = state.driver.node_info(description, type_)
             yield NODE_MAX_VOLUMES, info.max_volumes_per_node, id
         yield NODES, nodes
         yield NODES_SHOWN, min(nodes, MAX_NODES)

@@ -193,3 +193,13 @@ def test_second_signal_aborts_the_cleanup_and_reports_leftover_volumes(driver):
 
     assert len(remaining_names(driver)) == 3
     assert named(parse(stdout)) == remaining_names(driver)
+
+
+def test_driver_that_omits_the_volume_list_passes(mockdriver_factory):
+    empty_node = {**SCENARIO, "driver": {"report_published_volumes": False}}
+    for scenario, limit_fits in (empty_node, "pass"), ("no-published-volumes", "skip"):
+        result = check(mockdriver_factory(scenario).endpoint, "--fill=25", "--list-wait=1ms")
+
+        assert result.problems == {}
+        assert result.checks["limit-fits"]["status"] == limit_fits
+        assert result.checks["exhausted-code"]["status"] == "pass"

@@ -65,6 +65,7 @@ class Harness:
         self._cluster = cluster
         self._environment = environment
         self._namespace = environment.namespace
+        self._state = driver.control.state
         self._nodes = 0
         self.name = driver.name
         self.calls = driver.control.calls
@@ -92,6 +93,10 @@ class Harness:
 
     def create_csi_driver(self, period: int | None) -> None:
         self._namespace.create(csi_driver(self.name, nodeAllocatableUpdatePeriodSeconds=period))
+
+    def omit_published_volumes(self) -> None:
+        """Make the driver subtract the non-CSI disks itself. This resets the cloud."""
+        self._state.LoadScenario(yaml=SCENARIO + "driver: {report_published_volumes: false}")
 
     def advertise(self, capability: str) -> None:
         """Make this the only controller capability."""

@@ -42,11 +42,15 @@ def test_unlisted_volume(kep):
 
 def test_no_list(kep):
     """Without published volumes, the count is the reported limit."""
+    kep.omit_published_volumes()
     node = kep.new_node()
     kep.start_attach("vol-1", node)
     kep.start_attacher()
 
-    assert first_count(kep, node, published_volumes=[]) == 4
+    node.register()
+
+    kep.expect_counts(node, 3)
+    assert "published_volumes" not in kep.calls(LOOKUP, code="OK")[0].response
 
 
 def test_zero_limit(kep):

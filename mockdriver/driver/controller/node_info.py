@@ -9,6 +9,8 @@ instance with 25 slots, 2 network interfaces, a boot disk, a manually attached d
     driver: max_volumes_per_node = 25 slots - 2 network interfaces = 23
     driver: published_volumes    = all 10 attached disks
     CO:     effective limit      = 23 - 2 listed disks that it did not publish = 21
+
+With `driver.report_published_volumes: false`, the driver itself reports 21, and no list.
 """
 
 from __future__ import annotations
@@ -41,7 +43,8 @@ class NodeInfoRpc(ControllerBase):
 
         # 4. Compute the limit by subtracting the devices that have no volume ID, such as network
         # interfaces, from the instance's slots. List every disk that uses a slot.
-        info = volume_limits.controller_side_limit(description, type_)
+        lists_volumes = self._context.config.report_published_volumes
+        info = volume_limits.controller_side_limit(description, type_, lists_volumes=lists_volumes)
 
         # 5. Report the same topology as NodeGetInfo does, because existing volumes refer to it.
         response = csi_pb2.ControllerGetNodeInfoResponse(
