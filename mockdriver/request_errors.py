@@ -92,6 +92,10 @@ class PatienceExhausted(DriverError):
     """The cloud throttled a call for longer than the retry timeout."""
 
 
+class AttachStuck(DriverError):
+    """The cloud accepted an attach to a full instance, and never completed it."""
+
+
 class AttachmentChanged(DriverError):
     """Another actor reverted the attach or detach that this call was waiting for."""
 

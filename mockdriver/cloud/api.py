@@ -26,7 +26,9 @@ from mockdriver.cloud.errors import (
     DiskSizeNotAllowed,
     DiskSnapshotElsewhere,
     DiskSnapshotNotReady,
+    DiskTypeLimitExceeded,
     InstanceNotFound,
+    SlotsExhausted,
     Throttled,
     TooManyIds,
 )
@@ -243,6 +245,10 @@ class CloudApi:
                     transition=transition,
                     any_zone=any_zone,
                 )
+            except (SlotsExhausted, DiskTypeLimitExceeded):
+                if not store.region.stuck_attach_timeout_seconds:
+                    raise
+                attachment = attaching.attach_stuck(store, disk, instance, tags)
             except AlreadyAttached as existing:
                 attachment = existing.attachment
                 if tags and not attachment.tags.keys() & tags.keys():

@@ -21,6 +21,7 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.cloud.resources import (
     NO_TAGS,
+    STUCK_TAG,
     Attachment,
     AttachmentState,
     Disk,
@@ -72,6 +73,31 @@ def attach(
         check_disk_type(store, instance, disk)
         _check_slots(store, instance, disk)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
+
+
+def attach_stuck(
+    store: Store, disk_id: str, instance_id: str, tags: Mapping[str, str]
+) -> Attachment:
+    """Accept an attach to a full instance. It waits for a slot until the region's timeout."""
+    timeout = Transition(after_seconds=store.region.stuck_attach_timeout_seconds)
+    tags = {**tags, STUCK_TAG: "true"}
+    return attach(store, disk_id, instance_id, tags=tags, transition=timeout, force=True)
+
+
+def has_slot(store: Store, stuck: Attachment) -> bool:
+    """Return whether a stuck attachment now fits. The oldest one gets the first free slot."""
+    instance, disk_type = store.instances[stuck.instance], store.disks[stuck.disk].type
+    type_ = store.type_of(instance)
+    types_of_newer = [
+        store.disks[item.disk].type
+        for item in store.in_transition(instance.id)
+        if item.is_stuck and item.number > stuck.number
+    ]
+    if disk_type is not None and disk_type in type_.disk_types:
+        users = store.disk_type_users(instance, disk_type) - types_of_newer.count(disk_type)
+        if users > type_.disk_types[disk_type]:
+            return False
+    return type_.slots is None or store.slot_users(instance) - len(types_of_newer) <= type_.slots
 
 
 def adopt(
@@ -132,13 +158,18 @@ def settle(store: Store) -> None:
 
 
 def finish(store: Store, item: Transitioning) -> None:
-    """Complete a transition: finish the attach or detach, or mark the snapshot as ready."""
+    """Complete a transition: finish the attach or detach, or mark the snapshot as ready.
+
+    A stuck attachment that still has no slot is removed.
+    """
     if isinstance(item, DiskSnapshot):
         store.change_pending(item, None)
-    elif item.state is AttachmentState.DETACHING:
+    elif item.state is AttachmentState.DETACHING or (item.is_stuck and not has_slot(store, item)):
         store.remove_attachment(item)
     else:
-        store.attachments.put(replace(item, state=AttachmentState.ATTACHED, pending=None))
+        tags = {key: value for key, value in item.tags.items() if key != STUCK_TAG}
+        attached = replace(item, state=AttachmentState.ATTACHED, pending=None, tags=tags)
+        store.attachments.put(attached)
 
 
 def read(store: Store, item: Transitioning) -> None:
@@ -175,7 +206,8 @@ def check_idle(store: Store, instance_id: str) -> None:
     """Raise InstanceBusy if the cloud allows one operation per instance and one is in progress."""
     if store.region.one_operation_per_instance:
         for item in store.in_transition(instance_id):
-            if item.state in (AttachmentState.ATTACHING, AttachmentState.DETACHING):
+            # A stuck attach must not block the detach that would free a slot for it.
+            if item.state is not AttachmentState.BUSY and not item.is_stuck:
                 raise InstanceBusy(instance_id, item.disk)
 
 

@@ -157,7 +157,13 @@ class CloudCore:
             raise DiskSnapshotInUse(id, [disk.id for disk in disks])
 
     def read(self, attachment: Attachment) -> None:
-        if attachment.pending is not None:
+        """Record that the API showed an attachment, which may complete its transition."""
+        if attachment.pending is None:
+            return
+        if attachment.is_stuck and attaching.has_slot(self.store, attachment):
+            self.wake_watchers(attachment)
+            attaching.finish(self.store, attachment)
+        else:
             if attachment.pending.reads_left == 1:
                 self.wake_watchers(attachment)
             attaching.read(self.store, attachment)

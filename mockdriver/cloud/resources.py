@@ -18,6 +18,9 @@ NO_TAGS: Mapping[str, str] = {}
 SOURCE_SNAPSHOT_TAG = "csi-source-snapshot"
 """The disk tag that holds the id of the snapshot from which the disk was restored."""
 
+STUCK_TAG = "waiting-for-slot"
+"""The tag of an attachment that the cloud accepted although its instance was full."""
+
 GIB = 1024**3
 
 Gib = int | float
@@ -69,6 +72,7 @@ class Region:
     one_operation_per_instance: bool = False
     clones_stay_in_zone: bool = False
     snapshots_have_dependents: bool = False
+    stuck_attach_timeout_seconds: float = 0.0
 
     def default_boot_disk(self, instance: Instance) -> str | None:
         """Return the id of the boot disk that the provider gives a new instance, if any."""
@@ -228,3 +232,7 @@ class Attachment:
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     pending: Pending | None = None
     boot: bool = False
+
+    @property
+    def is_stuck(self) -> bool:
+        return self.state is AttachmentState.ATTACHING and STUCK_TAG in self.tags

@@ -42,6 +42,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.PatienceExhausted: Code.UNAVAILABLE,
     driver.TooManyWaiting: Code.UNAVAILABLE,
     driver.AttachmentChanged: Code.ABORTED,
+    driver.AttachStuck: Code.INTERNAL,
     cloud.InstanceNotFound: Code.NOT_FOUND,
     cloud.DiskNotFound: Code.NOT_FOUND,
     cloud.DiskSnapshotNotFound: Code.NOT_FOUND,

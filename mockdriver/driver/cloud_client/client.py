@@ -43,7 +43,7 @@ from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.targets import cloud_call
 from mockdriver.journal import CloudCall
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import AttachmentChanged
+from mockdriver.request_errors import AttachmentChanged, AttachStuck
 from mockdriver.runtime import Runtime
 
 DEFAULT_BATCH_SIZE = 1_000
@@ -51,6 +51,9 @@ DEFAULT_BATCH_SIZE = 1_000
 
 _POLL_INTERVAL_SECONDS = 0.1
 """The poll interval for an attach or detach that is set to finish after a number of reads."""
+
+_STUCK_POLL_INTERVAL_SECONDS = 1.0
+"""The poll interval for an attach that waits for a free slot."""
 
 _Result = TypeVar("_Result")
 
@@ -255,9 +258,14 @@ class CloudClient:
         return self._mutate("detach", {"disk": disk, "instance": instance}, attempt, caller)
 
     def wait_until_attached(self, attachment: Attachment, caller: RpcContext) -> None:
-        """Wait for an attach to finish. Raises AttachmentChanged if the disk is detached first."""
+        """Wait for an attach to finish. Raises AttachStuck, or AttachmentChanged after a detach."""
         if attachment.pending is not None:
             current = self._wait_for_transition(attachment, AttachmentState.DETACHING, caller)
+            if current is None and attachment.is_stuck:
+                raise AttachStuck(
+                    f"disk {single_quoted(attachment.disk)} was stuck attaching to instance "
+                    f"{single_quoted(attachment.instance)}, and has been detached"
+                )
             if current is None or current.state is AttachmentState.DETACHING:
                 raise AttachmentChanged(
                     f"disk {single_quoted(attachment.disk)} was detached from instance "
@@ -298,6 +306,9 @@ class CloudClient:
                 next_poll_at = current.pending.due_seconds
                 if current.pending.reads_left is not None:
                     next_poll_at = self._runtime.now() + _POLL_INTERVAL_SECONDS
+                elif current.is_stuck:
+                    soon = self._runtime.now() + _STUCK_POLL_INTERVAL_SECONDS
+                    next_poll_at = min(soon, next_poll_at or soon)
                 caller.wait(next_poll_at)
 
     def _poll(self, attachment: Attachment, caller: RpcContext) -> Attachment | None:
