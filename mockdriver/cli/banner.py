@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 import mockdriver
+from mockdriver.cloud.store import Store
 from mockdriver.driver.capabilities import (
     CONTROLLER_SERVICE,
     CREATE_DELETE_VOLUME,
@@ -37,16 +38,28 @@ def banner(running: RunningServer) -> str:
     if plan.endpoint is not None and plan.role is Role.ALL:
         driver = state.driver
         topology = {} if plan.node_id is None else driver.topology_of(plan.node_id)
+        spare = state.cloud.inspect(lambda store: _spare_volume(store, plan.node_id))
         lines += grpcurl_lines(
             plan.endpoint,
             plan.node_id,
-            driver.id_of_volume(FIRST_VOLUME, plan.node_id),
+            spare or driver.id_of_volume(FIRST_VOLUME, plan.node_id),
             topology,
             driver.config.capabilities,
+            is_spare=spare is not None,
         )
         lines += ctl_lines(plan.control, running.urls.get("dashboard"))
         lines += _sanity_lines(plan.endpoint, running)
     return "\n".join(lines)
+
+
+def _spare_volume(store: Store, node_id: str | None) -> str | None:
+    """Return an unattached volume in the node's zone, if the node has no free slot for it."""
+    instance = store.instances.get(node_id or "")
+    slots = store.type_of(instance).slots if instance else None
+    if instance is None or slots is None or store.slot_users(instance) < slots:
+        return None
+    volumes = (disk.id for disk in store.disks if instance.zone in disk.zones and not disk.boot)
+    return next((id for id in volumes if not store.attachments_of.size(id)), None)
 
 
 def grpcurl_lines(
@@ -55,11 +68,14 @@ def grpcurl_lines(
     volume_id: str,
     topology: Mapping[str, str],
     capabilities: Capabilities,
+    *,
+    is_spare: bool = False,
 ) -> list[str]:
     """Return grpcurl commands that register a node and publish a volume, if capabilities allow.
 
     `volume_id` is the ID that FIRST_VOLUME has or will get. `topology` is the node's topology,
-    because a volume can only be published in the zone where it was created.
+    because a volume can only be published in the zone where it was created. With `is_spare`,
+    the volume already exists and the node is full.
     """
     if node_id is None:
         return [_grpcurl(endpoint, "Identity/GetPluginInfo", {})]
@@ -89,6 +105,12 @@ def grpcurl_lines(
         ]
     if not capabilities.all_on(CONTROLLER_SERVICE, CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME):
         return registration
+    if is_spare:
+        return [
+            *registration,
+            "The node has no free slot. Try to publish a volume to it:",
+            _grpcurl(endpoint, "Controller/ControllerPublishVolume", publish),
+        ]
     return [
         *registration,
         "Create a volume and publish it to the node:",

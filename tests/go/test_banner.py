@@ -52,6 +52,14 @@ def test_grpcurl_commands_run_the_kep_flow_and_a_publish(grpcurl: Path, serve: S
     assert published == {}
 
 
+def test_one_grpcurl_command_finds_the_node_full(grpcurl, serve):
+    server = serve("--scenario", "full-node")
+
+    assert "CreateVolume" not in server.stdout()
+    with pytest.raises(AssertionError, match="Code: ResourceExhausted"):
+        run_grpcurl_lines(server, grpcurl)
+
+
 def ctl(server: ServerHandle) -> list[str]:
     """Return the banner's `ctl` commands."""
     return [line for line in server.stdout().splitlines() if " ctl " in line]
