@@ -399,7 +399,7 @@ class Steps:
                     else store.attachments_of(volume_id)
                 )
             return {
-                Step(ATTACHED, item.instance): item.tags
+                Step(ATTACHED, item.instance): access.known_access(item.tags)
                 for item in found
                 if item is not None and not access.is_out_of_band(item.tags)
             }
@@ -419,7 +419,7 @@ class Steps:
             item = store.attachments.get((volume_id, step.node_id))
         if item is None or access.is_out_of_band(item.tags):
             return None, False
-        return item.tags, item.state is not _ATTACHING
+        return access.known_access(item.tags), item.state is not _ATTACHING
 
 
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:

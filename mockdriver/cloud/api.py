@@ -220,11 +220,13 @@ class CloudApi:
         precondition: Precondition | None = None,
         tags: Mapping[str, str] = NO_TAGS,
         any_zone: bool = False,
+        replaces_tags: Callable[[Disk, Attachment], bool] | None = None,
     ) -> Attachment:
         """Attach a disk, or return its existing attachment to this instance.
 
         If the existing attachment has none of the keys in `tags`, it was made out of band. The
-        caller then takes ownership of it by adding the tags, unless `precondition` raises.
+        caller then takes ownership of it by adding the tags, unless `precondition` raises. Any
+        other existing attachment keeps its tags, unless `replaces_tags` returns true.
 
         Raises InstanceBusy, or one of the errors that `attaching.attach` lists, except
         AlreadyAttached.
@@ -253,6 +255,8 @@ class CloudApi:
                 attachment = existing.attachment
                 if tags and not attachment.tags.keys() & tags.keys():
                     attachment = attaching.adopt(store, attachment, tags, precondition)
+                elif replaces_tags is not None and replaces_tags(store.disks[disk], attachment):
+                    attachment = attaching.adopt(store, attachment, tags)
             if attachment.pending is not None:
                 # The caller will wait for the attach. If the server has too many blocked calls,
                 # this raises and the attach is rolled back.

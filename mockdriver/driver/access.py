@@ -9,6 +9,7 @@ from mockdriver.cloud import Disk
 from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP, Capabilities, Capability
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField, NotUsable
+from mockdriver.scenario.build import PUBLISHED_TAGS
 
 _Mode = csi_pb2.VolumeCapability.AccessMode
 
@@ -48,6 +49,20 @@ def is_out_of_band(tags: Mapping[str, str]) -> bool:
     an out-of-band attachment has no access mode tag.
     """
     return ACCESS_MODE not in tags
+
+
+def is_declared(tags: Mapping[str, str]) -> bool:
+    """Return whether a scenario lists an attachment as published, and no CO has published it since.
+
+    Its access mode and readonly flag are then only placeholders. A real publish also records the
+    access type.
+    """
+    return ACCESS_TYPE not in tags and PUBLISHED_TAGS.items() <= tags.items()
+
+
+def known_access(tags: Mapping[str, str]) -> Mapping[str, str]:
+    """Return an attachment's tags for `in_conflict`, which must not see placeholders."""
+    return {} if is_declared(tags) else tags
 
 
 def check_modes_supported(

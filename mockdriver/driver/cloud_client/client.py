@@ -239,6 +239,7 @@ class CloudClient:
         precondition: Precondition,
         tags: Mapping[str, str],
         any_zone: bool,
+        replaces_tags: Callable[[Disk, Attachment], bool] | None = None,
     ) -> Attachment:
         """Start attaching a disk. The cloud checks `precondition` atomically with the change."""
         attempt = partial(
@@ -249,6 +250,7 @@ class CloudClient:
             precondition=precondition,
             tags=tags,
             any_zone=any_zone,
+            replaces_tags=replaces_tags,
         )
         return self._mutate("attach", {"disk": disk, "instance": instance}, attempt, caller)
 

@@ -51,11 +51,17 @@ class PublishingRpcs(ControllerBase):
             # If readonly is ignored, the driver cannot know whether this node will write.
             new_tags = tags if supports_readonly else {**tags, access.READONLY: "unknown"}
             conflicting = [
-                item.instance for item in others if access.in_conflict(new_tags, item.tags)
+                item.instance
+                for item in others
+                if access.in_conflict(new_tags, access.known_access(item.tags))
             ]
             if conflicting:
                 raise AttachedElsewhere(disk.id, conflicting)
             access.check_multi_node(disk, request.volume_capability)
+
+        def is_first_publish(disk: Disk, existing: Attachment) -> bool:
+            is_shared = access.wants_many_nodes([request.volume_capability])
+            return access.is_declared(existing.tags) and (disk.max_attachments > 1 or not is_shared)
 
         attachment = self._cloud.attach(
             request.volume_id,
@@ -64,6 +70,7 @@ class PublishingRpcs(ControllerBase):
             precondition=precondition,
             any_zone=not self._context.has_topology,
             tags={**tags, access.ACCESS_TYPE: access_type},
+            replaces_tags=is_first_publish,
         )
         # Attachments from a scenario or an older state file have no access type.
         if attachment.tags.get(access.ACCESS_TYPE, access_type) != access_type:
