@@ -18,6 +18,9 @@ NO_TAGS: Mapping[str, str] = {}
 SOURCE_SNAPSHOT_TAG = "csi-source-snapshot"
 """The disk tag that holds the id of the snapshot from which the disk was restored."""
 
+SOURCE_VOLUME_TAG = "csi-source-volume"
+"""The disk tag that holds the id of the disk from which the disk was cloned."""
+
 STUCK_TAG = "waiting-for-slot"
 """The tag of an attachment that the cloud accepted although its instance was full."""
 

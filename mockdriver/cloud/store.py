@@ -34,6 +34,8 @@ from mockdriver.cloud.removed import Removed
 from mockdriver.cloud.resources import (
     GIB,
     NO_TAGS,
+    SOURCE_SNAPSHOT_TAG,
+    SOURCE_VOLUME_TAG,
     Attachment,
     AttachmentState,
     Disk,
@@ -157,6 +159,9 @@ class Store:
         )
 
         self.snapshots_tagged = Groups[DiskSnapshot](lambda item: item.tags.items())
+        self._snapshots_mentioning = Groups[DiskSnapshot](
+            lambda item: {item.disk, *item.tags.values()}
+        )
         self._pending_snapshots = Groups[DiskSnapshot](
             lambda item: (item.disk,) if item.pending else ()
         )
@@ -167,6 +172,7 @@ class Store:
             DiskSnapshotNotFound,
             undo,
             self.snapshots_tagged,
+            self._snapshots_mentioning,
             self.removed_snapshots,
             self._pending_snapshots,
             self._due,
@@ -368,8 +374,16 @@ class Store:
         while True:
             number += 1
             id = format_id(template, f"{run_id}{number:08d}", region=region.region, zone=zone)
-            if id not in self.disks and id not in self.snapshots:
+            if id not in self.disks and id not in self.snapshots and not self._is_mentioned(id):
                 return number, id
+
+    def _is_mentioned(self, id: str) -> bool:
+        """Return whether a resource names `id` as its source or group, as in a loaded export."""
+        return bool(
+            self._snapshots_mentioning.size(id)
+            or self.disks_tagged.size((SOURCE_SNAPSHOT_TAG, id))
+            or self.disks_tagged.size((SOURCE_VOLUME_TAG, id))
+        )
 
     def change_disk(self, disk: Disk) -> None:
         self.disks.put(disk)

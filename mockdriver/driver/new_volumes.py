@@ -10,7 +10,14 @@ from collections.abc import Mapping
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
-from mockdriver.cloud.resources import GIB, SOURCE_SNAPSHOT_TAG, Gib, format_size, to_gib
+from mockdriver.cloud.resources import (
+    GIB,
+    SOURCE_SNAPSHOT_TAG,
+    SOURCE_VOLUME_TAG,
+    Gib,
+    format_size,
+    to_gib,
+)
 from mockdriver.journal.violations import Rule
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import CapacityOutOfRange, InvalidField
@@ -40,8 +47,6 @@ PARAMETERS_TAG = "csi-parameters"
 MUTABLE_TAG = "csi-mutable-parameter/"
 """The prefix of the disk tags that hold the current values of mutable parameters."""
 
-SOURCE_VOLUME_TAG = "csi-source-volume"
-"""The disk tag that holds the ID of a clone's source."""
 
 _ENCODER = json.JSONEncoder(sort_keys=True, ensure_ascii=False)
 
