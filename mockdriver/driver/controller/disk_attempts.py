@@ -58,6 +58,10 @@ class DiskAttempts:
             name: _candidates(context, zones, replicas, source_zone)
             for name, replicas in types.items()
         }
+        if context.has_topology and not ignores_request:
+            for candidates in self._remaining.values():
+                if candidates.replicas > len(zones):  # The driver has added zones of its own.
+                    placement.require_all(context, requirement.requisite)
 
     def best(self) -> tuple[str | None, list[str]]:
         """Return the type and the zones to try next."""

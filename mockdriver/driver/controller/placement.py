@@ -67,6 +67,15 @@ def with_replicas(
     return list(dict.fromkeys([*requested, *zones]))[: max(count, len(requested))], count
 
 
+def require_all(context: DriverContext, requisite: Iterable[csi_pb2.Topology]) -> None:
+    """Raise NoAccessibleZone unless the cloud has a zone for each requisite topology.
+
+    A regional disk may span other zones in addition to the requisite ones, but not instead of one.
+    """
+    for topology in requisite:
+        zones_to_try(context, csi_pb2.TopologyRequirement(requisite=[topology]))
+
+
 def attachable_first(context: DriverContext, types: Choices, topology: csi_pb2.Topology) -> Choices:
     """Reorder `types` so that those that some node in `topology` can attach come first."""
     zones = accessible(context, context.region.zones(), [topology])
