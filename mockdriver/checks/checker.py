@@ -154,6 +154,8 @@ class RuleChecker:
         self._record(entry, fields.check(call, self._history.capabilities))
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
+                if entry.deadline and entry.deadline.is_abandoned():
+                    return call  # The history may already include the CO's later calls.
                 for check in checks:
                     for finding in check(call, self._history, self._driver):
                         self._journal.note(entry, finding)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import TypeVar
 
-from mockdriver.cloud import Cloud, DiskDescription
+from mockdriver.cloud import Cloud, Disk, DiskDescription, DiskSnapshot
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.errors import DiskNotFound
 from mockdriver.cloud.resources import GIB
@@ -18,15 +19,19 @@ from mockdriver.driver.parameters import without_misspelled_keys
 from mockdriver.driver.region_info import RegionInfo
 from mockdriver.driver.topology import TopologyBuilder, TopologyKeys
 from mockdriver.faults.engine import FaultEngine
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.contents import Contents
 from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.mount_table import MountTables
 from mockdriver.mounts.targets import Targets
+from mockdriver.request_errors import OperationPending
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import DEFAULT_NAME
 from mockdriver.scenario.joining import AutoJoin
 from mockdriver.validation.field_types import MAX_CSI_BYTES
+
+_Resource = TypeVar("_Resource", Disk, DiskSnapshot)
 
 
 class NodeInfoReply(StrEnum):
@@ -91,6 +96,8 @@ class DriverContext:
         self.mounts = mounts
         self.targets = config.targets
         self.contents = config.contents
+        # No lock is required, because every access is a single atomic dict operation.
+        self._deletions: dict[RpcContext, Sequence[str]] = {}
 
     @property
     def uses_real_codes(self) -> bool:
@@ -113,6 +120,22 @@ class DriverContext:
             raise DiskNotFound([volume_id])
         return description
 
+    def find_existing(
+        self, find: Callable[[], list[_Resource]], caller: RpcContext
+    ) -> list[_Resource]:
+        """Run `find`, which looks up the resources that have the name of a create request.
+
+        A create locks the name and a delete locks the ID, so one can overtake the other. This
+        method and `deleting` keep an abandoned call from undoing the later one.
+        """
+        deletions = self._deletions.copy()  # A deletion can end during the lookup.
+        found = find()
+        if not found:
+            caller.raise_if_abandoned()
+        elif any(found[0].id in ids for ids in deletions.values()):
+            raise OperationPending(f"another call is deleting {single_quoted(found[0].id)}")
+        return found
+
     @contextmanager
     def copies(
         self, kind: str, source_ids: Sequence[str], token: ClientToken, zones: Sequence[str] = ()
@@ -134,15 +157,18 @@ class DriverContext:
                 self.contents.remove(id)
 
     @contextmanager
-    def deleting(self, ids: Sequence[str]) -> Iterator[ClientToken]:
+    def deleting(self, ids: Sequence[str], caller: RpcContext) -> Iterator[ClientToken]:
         """Yield a client token for the cloud call that deletes these disks or snapshots.
 
         Afterwards, their data is removed if the token shows that the cloud deleted them, even if
         the call reported an error.
         """
         token = ClientToken()
+        self._deletions[caller] = ids
         try:
+            caller.raise_if_abandoned()
             yield token
         finally:
+            del self._deletions[caller]
             for id in ids if token.committed else ():
                 self.contents.remove(id)

@@ -38,7 +38,7 @@ class GroupControllerService:
         )
         if len(set(volume_ids)) < len(volume_ids):
             raise InvalidField("source_volume_ids", "must not contain duplicates")
-        members = self._cloud.find_snapshots(GROUP_NAME_TAG, request.name, caller)
+        members = snapshots.named(self._context, GROUP_NAME_TAG, request.name, caller)
         if not members:
             tags = {
                 GROUP_TAG: self._cloud.new_id("group"),

@@ -84,6 +84,12 @@ class RpcContext(CallContext):
     stop the cloud call.
     """
 
+    def raise_if_abandoned(self) -> None:
+        """Raise CallerGone if the client has given up, even if this call has never blocked."""
+        if self.entry.deadline and self.entry.deadline.is_abandoned():
+            self.cancel()
+            self.raise_if_canceled()
+
     def watch_peer(self) -> None:
         if not self.is_batched:
             self.waiting.add(self)

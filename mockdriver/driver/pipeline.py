@@ -135,12 +135,16 @@ class RpcPipeline:
                 call = observer.received(entry, request)
                 operation = run_with_faults if faults.may_match(rpc.name) else method
                 with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
+                    # If the client has given up, its next call may already have overtaken this one.
+                    if rpc.key is not None:
+                        caller.raise_if_abandoned()
                     observer.starting(call, caller)
                     response = operation(request, caller)
-                if caller.abandoned:  # The journal must not show an OK that nobody received.
-                    caller.raise_if_canceled()
-                data: bytes = response.SerializeToString()
-                observer.succeeded(entry, call, response, data)
+                    if caller.abandoned:  # The journal must not show an OK that nobody received.
+                        caller.raise_if_canceled()
+                    data: bytes = response.SerializeToString()
+                    # The lock makes the checks see the results in the order of their effects.
+                    observer.succeeded(entry, call, response, data)
             except Exception as error:
                 self._abort(caller, context, call, error)
             else:

@@ -21,6 +21,11 @@ GROUP_NAME_TAG = "csi-group-snapshot-name"
 """Tags that hold a snapshot's CSI name, and the ID and CSI name of its group."""
 
 
+def named(context: DriverContext, tag: str, name: str, caller: RpcContext) -> list[DiskSnapshot]:
+    """Return the snapshots that an earlier create request with this name has taken."""
+    return context.find_existing(lambda: context.client.find_snapshots(tag, name, caller), caller)
+
+
 def take(
     context: DriverContext,
     volume_ids: list[str],
@@ -41,7 +46,7 @@ def take(
 
 def delete(context: DriverContext, ids: list[str], caller: RpcContext) -> None:
     """Delete snapshots and their contents; raises DiskSnapshotNotFound or DiskSnapshotInUse."""
-    with context.deleting(ids) as token:
+    with context.deleting(ids, caller) as token:
         context.client.delete_snapshots(ids, caller, token=token)
 
 

@@ -27,6 +27,10 @@ class Deadline:
         self.timeout_seconds: float | None = context.time_remaining()
         """The time that was left when the call started."""
 
+    def is_abandoned(self) -> bool:
+        """Return whether the client has canceled the call, or has timed out."""
+        return not self._context.is_active()
+
     def has_passed(self) -> bool:
         if self.timeout_seconds is None:
             return False

@@ -70,6 +70,9 @@ class Peer:
             self._callbacks.append(callback)
         return not self._disconnected
 
+    def is_active(self):
+        return not self._disconnected
+
     def invocation_metadata(self) -> tuple[tuple[str, str], ...]:
         return self.metadata
 
@@ -84,6 +87,14 @@ class Peer:
         self._disconnected = True
         for callback in self._callbacks:
             callback()
+
+
+class ImpatientPeer(Peer):
+    """A client that gives up as soon as its call blocks."""
+
+    def add_callback(self, callback):
+        self.hang_up()
+        return False
 
 
 def capability(mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> csi_pb2.VolumeCapability:

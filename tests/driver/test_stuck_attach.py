@@ -3,15 +3,7 @@
 import pytest
 
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import Peer
-
-
-class ImpatientPeer(Peer):
-    """A client that gives up as soon as its call blocks."""
-
-    def add_callback(self, callback):
-        self.hang_up()
-        return False
+from tests.driver.small_driver import ImpatientPeer
 
 
 def with_stuck_disks(instance_type=None, **cloud):

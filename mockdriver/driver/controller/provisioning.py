@@ -46,9 +46,13 @@ class ProvisioningRpcs(ControllerBase):
         max_attachments = self._max_attachments(
             {**request.parameters, **request.mutable_parameters}, request.volume_capabilities
         )
-        existing = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
-        if existing:
-            disk = existing[0].disk
+
+        def find() -> list[Disk]:
+            found = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
+            return [description.disk for description in found]
+
+        if existing := self._context.find_existing(find, caller):
+            disk = existing[0]
             self._require_compatible(disk, request)
         else:
             disk = self._create(request, max_attachments, caller)
@@ -67,7 +71,7 @@ class ProvisioningRpcs(ControllerBase):
                 f"volume {single_quoted(request.volume_id)} is still staged or published on node "
                 f"{single_quoted(nodes[0])}"
             )
-        with suppress(DiskNotFound), self._context.deleting([request.volume_id]) as token:
+        with suppress(DiskNotFound), self._context.deleting([request.volume_id], caller) as token:
             self._cloud.delete_disk(request.volume_id, caller, token=token)
         return csi_pb2.DeleteVolumeResponse()
 

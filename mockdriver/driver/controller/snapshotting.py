@@ -34,7 +34,7 @@ class SnapshotRpcs(ControllerBase):
             parameters.check_snapshot(rules, request.parameters, real_codes=real_codes)
         zones = self._snapshot_zones(request)
         volume_id = request.source_volume_id
-        found = self._cloud.find_snapshots(snapshots.NAME_TAG, request.name, caller)
+        found = snapshots.named(self._context, snapshots.NAME_TAG, request.name, caller)
         if not found:
             tags = {snapshots.NAME_TAG: request.name}
             found = snapshots.take(self._context, [volume_id], caller, zones=zones, tags=tags)
