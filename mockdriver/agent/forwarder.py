@@ -55,10 +55,11 @@ class Forwarder:
         `AgentsService._relay` in mockdriver/relay/service.py is the other end of the stream.
         """
         outgoing: SimpleQueue[pb.AgentMessage | None] = SimpleQueue()
-        outgoing.put(pb.AgentMessage(call=call))
         timeout = min(context.time_remaining(), MAX_CALL_SECONDS)
         stream = self._controller.relay(iter(outgoing.get, None), timeout)
-        if not context.add_callback(stream.cancel):
+        if context.add_callback(stream.cancel):
+            outgoing.put(pb.AgentMessage(call=call))
+        else:  # The client has given up, and its next call may already have overtaken this one.
             stream.cancel()
         message: pb.ControllerMessage
         try:

@@ -76,7 +76,9 @@ class NodeStorage:
         serializer = RESULTS[operation.name]
         target = TARGET.validate_json(operation.target)
         _require_requested(target, call)
-        with nullcontext() if operation.name in _READ_ONLY else self._changing:
+        # A publish must not trust a target that a canceled unpublish is still removing.
+        only_reads = operation.name in _READ_ONLY and call.rpc != "NodePublishVolume"
+        with nullcontext() if only_reads else self._changing:
             if not is_active():
                 raise NodeUnavailable("the call ended before the operation started")
             self._check_owner(operation, target)

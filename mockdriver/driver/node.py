@@ -28,6 +28,7 @@ from mockdriver.request_errors import (
     CapacityOutOfRange,
     IncompatibleRepeat,
     InvalidField,
+    NodeUnavailable,
     NotAtPath,
     NotUsable,
 )
@@ -166,15 +167,20 @@ class NodeService:
             existing = table.published.get(path)
             if existing is not None and targets.is_published(existing.at(path)) is not False:
                 _require_compatible_repeat(existing, path, disk.id, use)
-                return csi_pb2.NodePublishVolumeResponse()
+                if existing.is_confirmed:
+                    return csi_pb2.NodePublishVolumeResponse()
             if not use.ephemeral:
                 self._require_usable(disk, request.volume_capability)
                 self._require_staged(table, disk.id, staging)
             target = self._target(path, disk, use)
             self._require_no_conflicting_target(table, target)
             entry = Published(disk.id, use, None, target.follow_symlinks)
-            with table.published.changing(path, entry):
-                created = targets.publish(target)
+            try:
+                with table.published.changing(path, entry):
+                    created = targets.publish(target)
+            except NodeUnavailable:
+                table.published.amend(path, entry._replace(is_confirmed=False))
+                raise
             if created is not None:
                 table.published.amend(path, entry._replace(identity=created))
         return csi_pb2.NodePublishVolumeResponse()

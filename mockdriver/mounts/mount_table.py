@@ -23,6 +23,8 @@ class Published(NamedTuple):
     use: VolumeAccess
     identity: Identity | None
     follow_symlinks: bool = False
+    is_confirmed: bool = True
+    """False if the call ended before the node's agent reported whether it created the target."""
 
     def at(self, path: str, size_bytes: int = 0) -> Target:
         return Target(
