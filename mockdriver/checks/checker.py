@@ -141,6 +141,7 @@ class RuleChecker:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
         self._driver = self.optional.driver = self._retries.driver = driver
         self._history.capabilities.set_actual(driver.config.capabilities)
+        self._history.reports_published_volumes = driver.config.report_published_volumes
 
     def due_unstages(self) -> list[Violations]:
         """Return the findings that DELETE_BEFORE_UNSTAGE excuses only once an unstage follows."""
@@ -153,6 +154,8 @@ class RuleChecker:
         self._record(entry, fields.check(call, self._history.capabilities))
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
+                if entry.deadline and entry.deadline.is_abandoned():
+                    return call  # The history may already include the CO's later calls.
                 for check in checks:
                     for finding in check(call, self._history, self._driver):
                         self._journal.note(entry, finding)
