@@ -159,6 +159,19 @@ class NetworkInterface:
 
 
 @dataclass(frozen=True, slots=True)
+class SessionChange:
+    """A record that a session added, or the network interface that it `removed`.
+
+    The record is identified by its table and its position, because an id can be reused.
+    """
+
+    session: str
+    kind: str
+    position: int
+    removed: NetworkInterface | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Disk:
     """A disk. Its id is exactly the CSI volume_id.
 

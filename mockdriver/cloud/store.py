@@ -46,6 +46,7 @@ from mockdriver.cloud.resources import (
     InstanceType,
     NetworkInterface,
     Region,
+    SessionChange,
     Tombstone,
     Zone,
     to_gib,
@@ -177,6 +178,9 @@ class Store:
             self._pending_snapshots,
             self._due,
         )
+        self.session_changes = Table[tuple[str, int], SessionChange](
+            SessionChange, attrgetter("kind", "position"), KeyError, undo
+        )
         self.tables_by_kind = {table.kind: table for table in self.tables}
         self.commit()
 
@@ -203,6 +207,7 @@ class Store:
             self.disks,
             self.attachments,
             self.snapshots,
+            self.session_changes,
         )
 
     @property
@@ -212,6 +217,10 @@ class Store:
     def changes(self) -> set[tuple[str, int]]:
         """Return the kind and position of each record written or removed since the last commit."""
         return {(table.kind, position) for table, position, _ in self._undo}
+
+    def undo_log(self) -> list[Undo]:
+        """Return the changes since the last commit, oldest first."""
+        return list(self._undo)
 
     def commit(self) -> None:
         """Make all changes since the last commit permanent."""

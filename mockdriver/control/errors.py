@@ -31,5 +31,9 @@ class ScenarioRefused(ControlError):
     """The scenario is invalid. The message lists the validation errors."""
 
 
+class SharedState(ControlError):
+    """A session's request would affect the other tests that use the server."""
+
+
 class StateNotSayable(ControlError):
     """The current state cannot be represented as a scenario file."""

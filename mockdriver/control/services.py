@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from typing import Any, NoReturn, cast
 
 import grpc
@@ -21,6 +22,7 @@ from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.name_warnings import add_warnings, drop_joined_nodes
 from mockdriver.control.restart_gaps import add_restart_gap, excuse_earlier_mark
+from mockdriver.control.sessions import SESSION_KEY, Session, Sessions
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
@@ -56,12 +58,14 @@ class ControlServices:
         self._lock = server_state.runtime.lock()
         self._active = dict.fromkeys(CONCURRENCY_LIMITS, 0)
         self._changes = ChangeLog(server_state)
+        self._sessions = Sessions(server_state)
         implementations = (
             ("Cloud", CloudService(server_state)),
             ("Faults", FaultsService(server_state.faults, server_state.runtime)),
             ("Journal", JournalService(server_state.journal, server_state.runtime)),
             ("Journal", VerdictRpcs(server_state)),
             ("State", StateService(server_state)),
+            ("State", self._sessions),
             ("Clock", ClockService(server_state)),
             ("Diagnostics", DiagnosticsService(server_state, self._changes)),
         )
@@ -72,7 +76,14 @@ class ControlServices:
             if hasattr(implementation, rpc)
         }
 
-    def call(self, service: str, rpc: str, request: Message, caller: CallContext) -> Any:
+    def call(
+        self,
+        service: str,
+        rpc: str,
+        request: Message,
+        caller: CallContext,
+        session: Session | None = None,
+    ) -> Any:
         """Call an RPC in-process: `call("Cloud", "Attach", AttachRequest(...), caller)`.
 
         Returns the response, or an iterator for a stream. Raises the errors in `status.CODES`.
@@ -80,10 +91,12 @@ class ControlServices:
         method = self._methods.get((service, rpc))
         if method is None:
             raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
+        if session is not None:
+            method = partial(self._sessions.invoke, session, rpc, method)
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
-        if service == "Cloud" and not rpc.startswith(("Get", "List")):
+        if rpc == "ClearMounts" or (service == "Cloud" and not rpc.startswith(("Get", "List"))):
             self._state.checks.rules.store()  # The cloud will no longer show what the CO was told.
         if rpc in ("CheckFaults", "Reset", "LoadScenario", "RestoreSnapshot"):
             drop_joined_nodes(self._state)
@@ -91,8 +104,10 @@ class ControlServices:
         with self._admit("wait") if waits else nullcontext():
             response = self._changes.record(service, rpc, request, lambda: method(request, caller))
         add_warnings(rpc, request, response, self._state)
-        add_restart_gap(rpc, request, response, self._state.journal.earlier)
+        add_restart_gap(rpc, request, response, self._sessions.lost_calls(session))
         excuse_earlier_mark(rpc, request, response, self._state.journal)
+        if session is not None:
+            self._sessions.limit_warnings(session, response)
         return GetMessageClass(descriptor.output_type)() if response is None else response
 
     def _stream(self, responses: Iterator[Message]) -> Iterator[Message]:
@@ -126,7 +141,10 @@ class ControlServices:
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
         def dispatch(body: bytes, context: grpc.ServicerContext) -> Any:
             request = decode(method, body)
-            return self.call(service, method.name, request, CallContext(self._runtime, context))
+            token = dict(context.invocation_metadata()).get(SESSION_KEY)
+            session = Session.parse(str(token)) if token else None
+            caller = CallContext(self._runtime, context)
+            return self.call(service, method.name, request, caller, session)
 
         def unary(body: bytes, context: grpc.ServicerContext) -> bytes:
             try:

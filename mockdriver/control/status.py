@@ -38,6 +38,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     errors.AttachmentGone: Code.ABORTED,
     errors.CallNotFound: Code.NOT_FOUND,
     errors.ScenarioRefused: Code.INVALID_ARGUMENT,
+    errors.SharedState: Code.FAILED_PRECONDITION,
     errors.StateNotSayable: Code.FAILED_PRECONDITION,
     SnapshotNotFound: Code.NOT_FOUND,
     StillInUse: Code.FAILED_PRECONDITION,
