@@ -98,7 +98,13 @@ func (driver *Driver) SetSlots(t testing.TB, instanceType string, slots int) {
 	driver.control(t, "Cloud/ChangeInstanceType", Fields{"name": instanceType, "slots": slots})
 }
 
-// AddNetworkInterfaces adds network interfaces to an instance, even if no slot is free.
+// Fill attaches a new disk out of band to each free slot of an instance, and returns the disks' IDs.
+func (driver *Driver) Fill(t testing.TB, instance string) []string {
+	t.Helper()
+	return decode[[]string](t, driver.control(t, "Cloud/FillInstance", Fields{"id": instance})["disks"])
+}
+
+// AddNetworkInterfaces adds network interfaces (ENIs) to an instance, even if no slot is free.
 func (driver *Driver) AddNetworkInterfaces(t testing.TB, instance string, count int) {
 	t.Helper()
 	driver.changeNetworkInterfaces(t, "Cloud/AddNetworkInterface", instance, count)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1"
@@ -20,9 +22,11 @@ import (
 // invoke calls a method with a JSON request, and decodes the JSON response into response. services
 // caches the server's method descriptors by service name.
 func invoke(
-	ctx context.Context, connection *grpc.ClientConn, services *sync.Map,
+	timeout time.Duration, connection *grpc.ClientConn, services *sync.Map,
 	method, request string, response any,
 ) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
 	service, name, _ := strings.Cut(method, "/")
 	methods, cached := services.Load(service)
 	if !cached {
@@ -64,7 +68,7 @@ func fetchMethods(
 		FileContainingSymbol: service,
 	}
 	err = stream.Send(&reflection.ServerReflectionRequest{MessageRequest: question})
-	if err != nil {
+	if err != nil && err != io.EOF { // After EOF, Recv returns the status.
 		return nil, err
 	}
 	answer, err := stream.Recv()

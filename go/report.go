@@ -65,6 +65,9 @@ func (current *loan) report(t testing.TB, start reportStart) {
 	current.mutex.Unlock()
 
 	server, after := current.server, max(start.after, 0)
+	if server.session != nil {
+		after = max(server.session.Mark, 0)
+	}
 	request := Fields{"failure": fmt.Sprintf("%.*s", maxFailureCharacters, failure), "after": after}
 	var chosen struct {
 		Volumes []string `json:"volume_ids"`
@@ -83,7 +86,9 @@ func (current *loan) report(t testing.TB, start reportStart) {
 		t.Logf("calls of mockdriver:\n%s", server.ctl("calls", since, fmt.Sprint("limit=", maxCalls)))
 		_ = server.control("State/FlushLog", Fields{}, nil) // On failure, the log may lack its last calls.
 	}
-	t.Logf("log of mockdriver:\n%s", tail(server.log(start.log)))
+	if server.session == nil {
+		t.Logf("log of mockdriver:\n%s", tail(server.log(start.log)))
+	}
 }
 
 // ctl returns the output of a `mockdriver ctl` command, or the reason why there is none.

@@ -2,7 +2,6 @@ package mockdriver
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,7 +34,8 @@ var StartTimeout = time.Minute
 // server is a `mockdriver serve` process, which may serve several tests in turn.
 type server struct {
 	endpoint string
-	explored bool // whether `mockdriver explore` owns the process
+	explored bool     // whether `mockdriver explore` owns the process
+	session  *session // nil unless the server is from Connect
 
 	scenarioPath string // the absolute path of --scenario, which is no file for a built-in name
 
@@ -162,20 +163,22 @@ func (server *server) stop() {
 }
 
 func (server *server) connect() (err error) {
-	if server.connection, err = connect(server.endpoint); err == nil {
+	if server.connection, err = server.dial(); err == nil {
 		server.onStop(func() { server.connection.Close() })
 	}
 	return err
 }
 
-func connect(endpoint string) (*grpc.ClientConn, error) {
-	return grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+func (server *server) dial() (*grpc.ClientConn, error) {
+	options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	if server.session != nil {
+		options = append(options, server.session.dialOptions()...)
+	}
+	return grpc.NewClient(strings.Replace(server.endpoint, "tcp://", "passthrough:///", 1), options...)
 }
 
 // control calls an RPC such as "State/Reset" without involving a test. response may be nil.
 func (server *server) control(method string, request Fields, response any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), housekeepingTimeout)
-	defer cancel()
 	text, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -183,7 +186,7 @@ func (server *server) control(method string, request Fields, response any) error
 	if response == nil {
 		response = &struct{}{}
 	}
-	return invoke(ctx, server.connection, &server.services, controlPackage+method, string(text), response)
+	return server.invoke(housekeepingTimeout, server.connection, controlPackage+method, string(text), response)
 }
 
 // lastSequence returns the sequence number of the newest call, or -1 before the first.

@@ -42,6 +42,9 @@ func (driver *Driver) BeginTest(t testing.TB) {
 		t.Fatal("BeginTest needs a driver from Start or Reuse whose test or suite is still running")
 		return
 	}
+	if current.server.session != nil {
+		t.Fatal("BeginTest would clear the journal that other tests share; call Connect in each test instead")
+	}
 	dependOn(t, current.server.scenarioPath)
 	start, err := current.share(t)
 	check(t, err)

@@ -1,7 +1,6 @@
 package mockdriver
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -148,13 +147,11 @@ func endedEarly(t testing.TB) bool { return t.Failed() || t.Skipped() }
 func (driver *Driver) checkFaults() (checked checkedFaults) {
 	switch current := driver.loan(); {
 	case current == nil:
-		ctx, cancel := context.WithTimeout(context.Background(), housekeepingTimeout)
-		defer cancel()
-		_ = invoke(ctx, driver.Conn, &sync.Map{}, controlPackage+"Faults/CheckFaults", "{}", &checked)
+		_ = invoke(housekeepingTimeout, driver.Conn, &sync.Map{}, controlPackage+"Faults/CheckFaults", "{}", &checked)
 	case current.server.explored:
 		// The fault that explore injects may never fire, or may keep the test's own from firing.
 	default:
-		if current.server.control("Faults/CheckFaults", Fields{}, &checked) != nil {
+		if current.server.control("Faults/CheckFaults", Fields{}, &checked) != nil && current.server.session == nil {
 			checked.Warnings = driver.unfiredAtExit(filepath.Dir(current.server.logPath))
 		}
 	}

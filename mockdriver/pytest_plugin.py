@@ -83,6 +83,15 @@ class MockdriverFactory:
         driver._check_scenario()
         return driver
 
+    def connect(
+        self, endpoint: str | Path, *, strict: bool | None = None, reconnect_seconds: float = 60
+    ) -> Driver:
+        """Use a running server until the test ends. See `mockdriver.testing.connect`."""
+        from mockdriver.testing.connected import connect
+
+        self.used.append(connect(endpoint, strict=strict, reconnect_seconds=reconnect_seconds))
+        return self.used[-1]
+
 
 _FACTORIES = pytest.StashKey[list[MockdriverFactory]]()
 
@@ -119,7 +128,7 @@ def mockdriver_factory(
     """Start any number of mock drivers, as in `mockdriver_factory(driver_name="a.example")`.
 
     Takes the arguments of `mockdriver.testing.start`. Later tests with the same options reuse the
-    processes.
+    processes. `mockdriver_factory.connect(endpoint)` uses a driver that is already running.
     """
     with _factory_for_test(request, _mockdriver_pool) as factory:
         yield factory

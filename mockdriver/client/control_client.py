@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from copy import copy
+from functools import partial
 from pathlib import Path
-from typing import Literal, Self, TypedDict, Unpack
+from typing import Any, Literal, Self, TypedDict, Unpack
 
 import grpc
 
@@ -55,12 +55,7 @@ class Cloud(control_rpcs.Cloud):
     "SlotsExhausted". Where a call accepts it, `force=True` skips checks such as the slot limit.
     """
 
-    def __init__(self, connection: Connection, warnings: WarningReporter | None = None) -> None:
-        reporter = warnings or WarningReporter()
-        connection = copy(connection)  # The other services share only the channel.
-        connection.on_response = lambda response: reporter.notify(
-            [*response_warnings(response), *getattr(response, "notices", ())]
-        )
+    def __init__(self, connection: Connection) -> None:
         super().__init__(connection)
         self._deadline_seconds = connection.deadline_seconds
 
@@ -93,6 +88,21 @@ class Cloud(control_rpcs.Cloud):
             instance=instance, disk=disk, **options
         )
         return response.attachment if response.HasField("attachment") else None
+
+    def fill(self, instance: str) -> list[str]:
+        """Attach a new disk out of band to each free slot, and return the disks' IDs."""
+        return list(self.FillInstance(id=instance).disks)
+
+    def add_eni(self, instance: str, count: int = 1) -> list[str]:
+        """Add network interfaces (ENIs), even if no slot is free, and return their IDs."""
+        if count == 0:  # The server would treat 0 as 1.
+            return []
+        added = self.AddNetworkInterface(instance=instance, count=count).network_interfaces
+        return [interface.id for interface in added]
+
+    def remove_eni(self, instance: str, id: str = "") -> None:
+        """Remove the network interface (ENI) with this ID, or else the newest one."""
+        self.RemoveNetworkInterface(instance=instance, id=id)
 
 
 @with_attributes(deprecated.STATE)
@@ -135,14 +145,15 @@ class ControlClient:
 
         The RPCs of `cloud` report their warnings as notices. Other RPCs only return them.
         """
-        connection = Connection(endpoint, deadline_seconds, ControlError)
+        connection = self._connection = Connection(endpoint, deadline_seconds, ControlError)
+        connection.on_response = partial(_report_cloud_warnings, self.warnings)
         self._is_closed = False
         self._numbering = Numbering()
         self.endpoint = connection.endpoint
         """The server address, for example `unix:///run/csi.sock`."""
         self.channel: grpc.Channel = connection.channel
         """The gRPC channel, for use with your own stubs."""
-        self.cloud = Cloud(connection, self.warnings)
+        self.cloud = Cloud(connection)
         """Reads cloud resources and changes them out of band."""
         self.faults = Faults(connection, self.warnings)
         """Fault injection and barriers."""
@@ -194,7 +205,7 @@ class ControlClient:
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
         the documented deviations of Kubernetes. `enable` lists optional checks, such as
-        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
+        "no-backoff" or "all". They report warnings, so they raise only in strict mode.
         """
         result = self.journal.VerifyRules(
             ignore=_as_list(ignore), preset=preset, enable=_as_list(enable)
@@ -235,6 +246,11 @@ class ControlClient:
 
     def __repr__(self) -> str:
         return f"<ControlClient {self.endpoint}>"
+
+
+def _report_cloud_warnings(reporter: WarningReporter, path: str, response: Any) -> None:
+    if ".Cloud/" in path:
+        reporter.notify([*response_warnings(response), *getattr(response, "notices", ())])
 
 
 def _as_list(names: Sequence[str]) -> list[str]:

@@ -76,8 +76,11 @@ class Connection:
         self.deadline_seconds = deadline_seconds
         self.error = error
         self.channel = open_channel(path)
-        self.on_response: Callable[[Any], None] = lambda response: None
-        """Receives the response of each blocking call."""
+        self.metadata: tuple[tuple[str, str], ...] = ()
+        self.send: Callable[[str, Callable[[], Any]], Any] = lambda rpc, attempt: attempt()
+        """Makes a blocking call, given the RPC's name and a function that sends it once."""
+        self.on_response: Callable[[str, Any], None] = lambda path, response: None
+        """Receives the path and the response of each blocking call."""
 
 
 class RpcCallable(Generic[_P, _Request, _Result]):
@@ -137,13 +140,17 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
     """A unary RPC. Calling it sends the request and returns the response."""
 
     def _call(self, message: Any) -> _Response:
+        response: _Response = self._connection.send(self.name, lambda: self._attempt(message))
+        self._connection.on_response(self.path, response)
+        return response
+
+    def _attempt(self, message: Any) -> _Response:
         method, seconds = self._prepare(message)
         try:
-            response: _Response = method(message, timeout=seconds)
+            response: _Response = method(message, seconds, self._connection.metadata)
         except grpc.RpcError as error:
             # Omit gRPC's stack frames, which only clutter the report of a failed test.
             raise self._failed(error) from None
-        self._connection.on_response(response)
         return response
 
     @property
@@ -158,7 +165,7 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
 
     def _begin(self, message: Any) -> Pending[_Response]:
         method, seconds = self._prepare(message)
-        return Pending(self._failed, method.future(message, timeout=seconds))
+        return Pending(self._failed, method.future(message, seconds, self._connection.metadata))
 
     def _prepare(self, message: Any) -> tuple[Any, float]:
         """Return the gRPC callable and the timeout in seconds for a request."""
@@ -213,7 +220,8 @@ class StreamRpc(_Method[_P, _Request, _Response, "ResponseStream[_Response]"]):
         method: Any = self._connection.channel.unary_stream(
             self.path, self.request_type.SerializeToString, self._response_type.FromString
         )
-        return ResponseStream(self._failed, method(message, timeout=self._deadline_seconds))
+        stream = method(message, self._deadline_seconds, self._connection.metadata)
+        return ResponseStream(self._failed, stream)
 
 
 class ResponseStream(Generic[_Response]):

@@ -7,7 +7,8 @@
         run_my_orchestrator(driver.endpoint)
         assert driver.calls("ControllerGetNodeInfo").count == 3
 
-The driver is a `mockdriver serve` subprocess that listens on a private Unix socket.
+The driver is a `mockdriver serve` subprocess that listens on a private Unix socket. To use a
+driver that is already running, call `connect` instead.
 """
 
 from mockdriver.client import (
@@ -22,6 +23,7 @@ from mockdriver.client import (
     StrictModeError,
 )
 from mockdriver.deprecated import forward_names
+from mockdriver.testing.connected import connect
 from mockdriver.testing.csi_stubs import CsiStubs, CsiStubsConflict
 from mockdriver.testing.driver import Driver, start
 from mockdriver.testing.options import Scenario, ServeOptions
@@ -47,6 +49,7 @@ __all__ = [
     "ServeOptions",
     "StartFailed",
     "StrictModeError",
+    "connect",
     "start",
 ]
 

@@ -21,7 +21,7 @@ from mockdriver.client import (
     Held,
     Timeline,
 )
-from mockdriver.client.control_client import Clock, Cloud, LeakKind
+from mockdriver.client.control_client import DEADLINE_SECONDS, Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.marks import Numbering
@@ -87,7 +87,7 @@ _DEPRECATED = {
 
 @with_attributes(_DEPRECATED)
 class Driver(ServerProcess):
-    """A mock CSI driver that runs in a subprocess."""
+    """A mock CSI driver that a test has started or connected to."""
 
     def __init__(self, source: ScenarioSource, options: ServeOptions) -> None:
         super().__init__()
@@ -171,9 +171,14 @@ class Driver(ServerProcess):
     def control(self) -> ControlClient:
         """The control API client."""
         if self._control is None:
-            self._control = ControlClient(self.control_endpoint, strict=self._strict)
+            self._control = self._new_client()
             self._control._numbering = self._numbering
         return self._control
+
+    def _new_client(self, deadline_seconds: float = DEADLINE_SECONDS) -> ControlClient:
+        return ControlClient(
+            self.control_endpoint, deadline_seconds=deadline_seconds, strict=self._strict
+        )
 
     @property
     def cloud(self) -> Cloud:
@@ -233,7 +238,7 @@ class Driver(ServerProcess):
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
         the documented deviations of Kubernetes. `enable` lists optional checks, such as
-        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
+        "no-backoff" or "all". They report warnings, so they raise only in strict mode.
         """
         self.control.verify_rules(ignore=ignore, preset=preset, enable=enable)
 
@@ -327,6 +332,13 @@ class Driver(ServerProcess):
         self._source = source
         self.control.warnings.check(response)
 
+    def remove_leftovers(self) -> None:
+        """Remove what connected tests have left behind, for example because they were killed.
+
+        This also affects running tests, so call it before any of them starts.
+        """
+        self.control.warnings.check(self.control.state.RemoveLeftovers())
+
     # ------------------------------------------------------------------------------------- process
 
     @property
@@ -347,10 +359,7 @@ class Driver(ServerProcess):
         """Make the server flush its log, if it is running and reachable."""
         if self.is_running:
             # Use a separate client, because the test may have closed `self.control`.
-            with (
-                suppress(ControlError),
-                ControlClient(self.control_endpoint, deadline_seconds=_FLUSH_SECONDS) as control,
-            ):
+            with suppress(ControlError), self._new_client(_FLUSH_SECONDS) as control:
                 control.state.FlushLog()
 
     def restart(self) -> None:
@@ -369,7 +378,10 @@ class Driver(ServerProcess):
         self._lost_faults = self._query_unfired(added_only=True)
 
     def stop(self) -> None:
-        """Check the faults, stop the process and remove its directory. This is idempotent."""
+        """Check the faults, stop the process and remove its directory. This is idempotent.
+
+        A connected driver removes what it added instead, and leaves the server running.
+        """
         try:
             self.check_faults()
         finally:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.client import ControlError
+from mockdriver.testing.connected import ConnectedDriver
 from mockdriver.testing.driver import Driver, ExploredDriver, explored_driver
 from mockdriver.testing.options import ScenarioSource, ServeOptions, flag_value
 
@@ -73,6 +74,9 @@ class Pool:
 
         The rest of its state stays readable until the driver is lent again.
         """
+        if isinstance(driver, ConnectedDriver):
+            driver._discard()
+            return
         if isinstance(driver, ExploredDriver):
             return  # `explore` has yet to examine it, and starts a new one for the next test.
         if state_file := _state_file(driver._options):

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from mockdriver.client import Call, ControlClient, ControlError
+from mockdriver.client import Call, ControlError
 from mockdriver.client.timeline import relevant_timelines
 from mockdriver.message_text import truncated
+from mockdriver.testing.connected import ConnectedDriver
 from mockdriver.testing.driver import Driver
 
 MAX_CALLS = 50
@@ -21,10 +22,11 @@ def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
     `failure` is the test's failure message, which is used to select the relevant timelines.
     """
     timelines = _timelines(driver, failure)
+    has_log = not isinstance(driver, ConnectedDriver)
     return [
         *([(f"timelines of {driver!r}", timelines)] if timelines else []),
         (f"calls of {driver!r}", _calls(driver)),
-        (f"log of {driver!r}", _tail(driver.log)),
+        *([(f"log of {driver!r}", _tail(driver.log))] if has_log else []),
     ]
 
 
@@ -33,7 +35,7 @@ def _timelines(driver: Driver, failure: str) -> str:
     if not driver.is_running:
         return ""
     try:
-        with ControlClient(driver.control_endpoint, deadline_seconds=_DEADLINE_SECONDS) as control:
+        with driver._new_client(_DEADLINE_SECONDS) as control:
             timelines = relevant_timelines(control.diagnostics, failure, limit=MAX_TIMELINE_EVENTS)
     except ControlError:
         return ""
@@ -45,7 +47,7 @@ def _calls(driver: Driver) -> str:
         return f"unavailable: the driver exited with code {driver.exit_code}"
     # Use a separate client, because the test may have closed `driver.control`.
     try:
-        with ControlClient(driver.control_endpoint, deadline_seconds=_DEADLINE_SECONDS) as control:
+        with driver._new_client(_DEADLINE_SECONDS) as control:
             response = control.journal.ListCalls(limit=MAX_CALLS)
     except ControlError as error:
         return f"cannot read the journal: {error}"

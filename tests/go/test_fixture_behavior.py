@@ -52,8 +52,20 @@ TABLE = {
     "scenario_warning_at_start": IGNORED_SETTING,
     "scenario_warning_at_reuse": IGNORED_SETTING,
     "scenario_notice": Row("pass", ("is on without GET_NODE_INFO",)),
+    "connect_without_control_api": Row("fail", ("(has no|cannot reach mockdriver's) control API",)),
+    "connected_failure": Row(
+        "fail",
+        ("filled: 11", "Reset would replace state", "calls of", "NodeGetInfo"),
+        ("CreateVolume", "log of", "never fired"),
+    ),
+    "after_connected_failure": Row("pass", ("slots: 12 calls: 1",)),
+    "connected_fault_never_fires": Row("fail", ("on ListVolumes never fired",), ("Probe never",)),
+    "remove_leftovers": Row("pass", ("slots: 12",)),
 }
-SLOW_TABLE = {"stop_timeout": Row("pass", ("killed: true",))}
+SLOW_TABLE = {
+    "stop_timeout": Row("pass", ("killed: true",)),
+    "connect_wrong_endpoint": Row("fail", ("cannot reach", "does not exist|no such file")),
+}
 
 
 @pytest.fixture(scope="module")

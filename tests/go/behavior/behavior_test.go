@@ -170,4 +170,36 @@ func TestBehavior(t *testing.T) {
 	t.Run("scenario_warning_at_start", func(t *testing.T) { mockdriver.Reuse(t, "--scenario", ignoredSetting) })
 	t.Run("scenario_warning_at_reuse", func(t *testing.T) { mockdriver.Reuse(t, "--scenario", ignoredSetting) })
 	t.Run("scenario_notice", func(t *testing.T) { mockdriver.Start(t, "--capability", "GET_NODE_INFO=off") })
+
+	deployed := mockdriver.Reuse(t)
+	createVolumes(t, deployed)
+	defer deployed.Call(t, "mockdriver.control.v1.Faults/CheckFaults", `{"forget": true}`)
+	t.Run("connect_wrong_endpoint", func(t *testing.T) { mockdriver.Connect(t, "/missing.sock") })
+	t.Run("connect_without_control_api", func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		mockdriver.Connect(t, mockdriver.Start(t, "--control-endpoint", "c").Endpoint)
+	})
+	t.Run("connected_failure", func(t *testing.T) {
+		driver := mockdriver.Connect(t, deployed.Endpoint)
+		deployed.Call(t, "csi.v1.Node/NodeGetInfo", "{}")
+		driver.RemoveNetworkInterfaces(t, "i-worker-1", 1)
+		driver.AddNetworkInterfaces(t, "i-worker-1", 3)
+		fmt.Println("filled:", len(driver.Fill(t, "i-worker-1")))
+		driver.Hold(t, "Probe", nil)
+		driver.Reset(t)
+	})
+	t.Run("after_connected_failure", func(t *testing.T) {
+		driver := mockdriver.Connect(t, deployed.Endpoint)
+		probe(t, deployed)
+		fmt.Println("slots:", driver.Instance(t, "i-worker-1").SlotUsers, "calls:", len(driver.Calls(t, "*", nil)))
+	})
+	t.Run("connected_fault_never_fires", func(t *testing.T) {
+		mockdriver.Connect(t, deployed.Endpoint).AddFault(t, "ListVolumes", fields{"code": "INTERNAL"})
+	})
+	t.Run("remove_leftovers", func(t *testing.T) {
+		killed, driver := mockdriver.Connect(t, deployed.Endpoint), mockdriver.Connect(t, deployed.Endpoint)
+		killed.Fill(t, "i-worker-1")
+		driver.RemoveLeftovers(t)
+		fmt.Println("slots:", driver.Instance(t, "i-worker-1").SlotUsers)
+	})
 }

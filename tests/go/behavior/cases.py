@@ -8,11 +8,12 @@ import socket
 import tempfile
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import grpc
 import pytest
 
-from mockdriver.testing import start
+from mockdriver.testing import connect, start
 
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 IGNORED_SETTING = "{scenario: s, driver: {provider_capabilities: true}}"
@@ -156,3 +157,49 @@ def test_scenario_warning_at_reuse(strict, mockdriver):
 
 def test_scenario_notice(strict):
     start(capabilities={"GET_NODE_INFO": False}).stop()
+
+
+@pytest.fixture(scope="module")
+def deployed():
+    """Stands for a deployed driver. It is not a Driver, so that reports do not show it."""
+    with start(strict=False) as driver:
+        create_volumes(driver)
+        yield SimpleNamespace(endpoint=driver.endpoint, csi=driver.csi)
+        driver.control.faults.CheckFaults(forget=True)
+
+
+def test_connect_wrong_endpoint():
+    connect("/missing.sock")
+
+
+def test_connect_without_control_api(mockdriver_factory):
+    connect(mockdriver_factory(own_control_socket=True).endpoint)
+
+
+def test_connected_failure(deployed, mockdriver_factory):
+    driver = mockdriver_factory.connect(deployed.endpoint)
+    deployed.csi.node.NodeGetInfo()
+    driver.cloud.remove_eni("i-worker-1")
+    driver.cloud.add_eni("i-worker-1", 3)
+    print("filled:", len(driver.cloud.fill("i-worker-1")))
+    driver.hold("Probe")
+    driver.reset()
+
+
+def test_after_connected_failure(strict, deployed):
+    with connect(deployed.endpoint) as driver:
+        deployed.csi.identity.Probe()
+        used = driver.cloud.GetInstance(id="i-worker-1").slot_users
+        print("slots:", used, "calls:", driver.calls().count)
+
+
+def test_connected_fault_never_fires(strict, deployed):
+    with connect(deployed.endpoint) as driver:
+        driver.fail("ListVolumes", code="INTERNAL")
+
+
+def test_remove_leftovers(strict, deployed):
+    with connect(deployed.endpoint) as killed, connect(deployed.endpoint) as driver:
+        killed.cloud.fill("i-worker-1")
+        driver.remove_leftovers()
+        print("slots:", driver.cloud.GetInstance(id="i-worker-1").slot_users)
