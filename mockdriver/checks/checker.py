@@ -15,6 +15,7 @@ from mockdriver.checks.origins import Origins
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import STEP_RPCS, Call
 from mockdriver.checks.tables import StoredTables, Tables
+from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
@@ -190,6 +191,8 @@ class RuleChecker:
     def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
         """Record an error. `call` is None if the request was rejected before it was checked."""
         self.rejected(entry, error)
+        if entry.deadline and entry.deadline.is_abandoned():
+            error, code = CallerGone("the CO never received the error"), "CANCELLED"
         if call is None:
             request = parse_message(entry.request_type, entry.request_bytes)
             if request is None or entry.omitted_bytes:

@@ -99,6 +99,32 @@ def test_abandoned_call_is_not_judged_by_later_calls(co):
     co.assert_blameless()
 
 
+def test_co_may_retry_after_an_error_that_it_never_received(co):
+    co.control("AddInstanceType", instance_type={"name": "small", "slots": 1})
+    co.control("ChangeInstance", id="i-1", type="small")
+    co.control("FillInstance", id="i-1")
+    co.overtake("ControllerPublishVolume", co.checks, "starting", "Probe")
+
+    assert co.send("ControllerPublishVolume").code == "RESOURCE_EXHAUSTED"
+
+    co.assert_blameless()
+
+
+def test_abandoned_call_does_not_count_as_concurrent_with_its_retry(co, monkeypatch):
+    abandoned, attach = Peer(), co.driver.client.attach
+    abandoned.time_remaining = lambda: 60
+    abandoned.hang_up()
+
+    def attach_after_the_late_call(*args, **kwargs):
+        assert co.send("ControllerPublishVolume", abandoned).code == "ABORTED"
+        return attach(*args, **kwargs)
+
+    monkeypatch.setattr(co.driver.client, "attach", attach_after_the_late_call)
+    assert_ok(co.send("ControllerPublishVolume"))
+
+    assert not co.control("Journal.VerifyRules", enable=["concurrent-calls"]).warnings
+
+
 def test_abandoned_modification_keeps_the_later_value(co):
     rpc = "ControllerModifyVolume"
 
