@@ -18,6 +18,7 @@ from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.durations import format_duration, parse_duration
 from mockdriver.message_text import nearest
 from mockdriver.validation.keys import keyword
+from mockdriver.validation.request_fields import request_fields
 
 _Message = TypeVar("_Message", bound=Message)
 
@@ -144,7 +145,9 @@ def encoded(
     for name, value in fields.items():
         try:
             field_value = encoders[name](value) if name in encoders else value
-            message.MergeFrom(type(message)(**{name: field_value}))
+            message.MergeFrom(
+                type(message)(**request_fields(message.DESCRIPTOR, {name: field_value}))
+            )
         except (TypeError, ValueError, AttributeError, OverflowError, RecursionError) as error:
             error_type = ValueError if isinstance(error, ValueError | OverflowError) else TypeError
             raise error_type(f"{name}={reprlib.repr(value)}: {error}") from None
@@ -166,7 +169,7 @@ _FAULT_ENCODERS: Encoders = {
 _FAULT_FIELDS = {
     name: field
     for name, field in faults_pb2.Fault.DESCRIPTOR.fields_by_name.items()
-    if name not in ("rpc", "cloud_api", "matched", "acted", "warnings")
+    if name not in ("rpc", "cloud_api", "matched", "acted", "warnings", "notices")
 }
 
 

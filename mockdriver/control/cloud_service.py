@@ -6,9 +6,7 @@ import logging
 from collections.abc import Callable, Iterable, Iterator
 from math import ceil
 from operator import attrgetter
-from typing import Annotated, Any
-
-from pydantic import Field
+from typing import Any
 
 from mockdriver.cloud import (
     Attachment,
@@ -29,7 +27,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import message, required, to_dict
 from mockdriver.control.paging import build_page
-from mockdriver.control.updates import apply_changes
+from mockdriver.control.updates import InterfaceCount, apply_changes, scenario_fields
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
@@ -58,15 +56,12 @@ from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.field_types import Id, Tags, format_wait
 from mockdriver.validation.models import validate
 
-MAX_INTERFACES_PER_REQUEST = 1_000
-"""The maximum number of network interfaces that one request can add or remove."""
-
 DEFAULT_PAGE_SIZE = 1_000
 
 _UNLIMITED = 1_000_000
 """The default page size for small records. It is so high that only the byte limit ends a page."""
 
-_Count = Annotated[int, Field(ge=0, le=MAX_INTERFACES_PER_REQUEST)]
+_DRIVER_TAG_PREFIX = "csi-"
 
 Rpc = Callable[["CloudService", Any, CallContext], Any]
 
@@ -149,9 +144,11 @@ class CloudService:
         return pb.CloudSettings(**data(self._state.cloud.settings, CloudSettingsModel))
 
     def ChangeCloudSettings(self, request: pb.CloudSettings, caller: CallContext) -> Any:
-        changes = {key: value or None for key, value in to_dict(request).items()}
+        changes = scenario_fields(request)
         settings = self._operator.change_settings(
-            lambda current: apply_changes(current, CloudSettingsModel, changes)
+            lambda current: apply_changes(
+                current, CloudSettingsModel, changes, merge_maps=request.merge_maps
+            )
         )
         return pb.CloudSettings(**data(settings, CloudSettingsModel))
 
@@ -180,7 +177,7 @@ class CloudService:
                 return message(pb.DiskSnapshot, record, waits_for=waits_for, **_sizes(record))
             case Attachment():
                 return self._attachment(store, record)
-        return message(getattr(pb, type(record).__name__), record, warnings=None)
+        return message(getattr(pb, type(record).__name__), record)
 
     def _instance(self, store: Store, instance: Instance) -> pb.Instance:
         type_, attachments = store.type_of(instance), store.attachments_on(instance.id)
@@ -196,7 +193,6 @@ class CloudService:
             gpus=type_.gpus,
             local_disks=type_.local_disks,
             slot_users=store.slot_users(instance),
-            warnings=None,
         )
 
     def _attachment(self, store: Store, item: Attachment) -> pb.Attachment:
@@ -247,7 +243,7 @@ class CloudService:
         return self._state.cloud.inspect(resolve)
 
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: CallContext) -> Any:
-        fields = to_dict(request.instance_type, "name", "warnings")
+        fields = scenario_fields(request.instance_type, "name")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
         provider_name = self._state.cloud.settings.provider
@@ -259,11 +255,13 @@ class CloudService:
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
-        changes = to_dict(request, "name", "warnings")
+        changes = scenario_fields(request, "name")
         new_type, warning = self._resolve(request.name)
         type_ = self._operator.change_type(
             request.name,
-            lambda current: apply_changes(current, InstanceTypeModel, changes),
+            lambda current: apply_changes(
+                current, InstanceTypeModel, changes, merge_maps=request.merge_maps
+            ),
             new_type=new_type,
         )
         return _with_warning(self._describe(lambda _: type_), "" if "slots" in changes else warning)
@@ -279,7 +277,7 @@ class CloudService:
 
     def AddDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
-        model = validate(DiskTypeModel, to_dict(request, "name"))
+        model = validate(DiskTypeModel, scenario_fields(request, "name"))
         type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
         self._operator.add_disk_type(type_, replaces=self._provider_disk_type(type_.name))
         return self._describe(lambda _: type_)
@@ -297,9 +295,12 @@ class CloudService:
 
     def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
+        changes = scenario_fields(request, "name")
         type_ = self._operator.change_disk_type(
             request.name,
-            lambda current: apply_changes(current, DiskTypeModel, to_dict(request, "name")),
+            lambda current: apply_changes(
+                current, DiskTypeModel, changes, merge_maps=request.merge_maps
+            ),
         )
         return self._describe(lambda _: type_)
 
@@ -316,12 +317,6 @@ class CloudService:
         _warn_about_reasons(request.health)
         required(request, "id")
         fields = _new_resource_fields(request)
-        if "network_interface_count" in fields:
-            if "network_interfaces" in fields:
-                problem = "cannot be combined with network_interfaces"
-                raise InvalidInput(("network_interface_count",), problem)
-            count = fields.pop("network_interface_count")
-            fields["network_interfaces"] = validate(_Count, count, "network_interface_count")
         cloud, template = self._state.cloud, self._state.loaded.instance_template
         model = validate(NewInstance, fields)
         if template is not None and self._state.joins(request.id):
@@ -338,16 +333,16 @@ class CloudService:
         _warn_about_reasons(request.health)
         required(request, "id")
         self._admit(request.id)
-        changes = to_dict(request, "force")
-        if "type" in changes:
-            changes["type"] = request.type or None
+        changes = scenario_fields(request)
         # The instance's current type may have been removed from the cloud. The instance can keep
         # it, so resolve the type only if the request changes it.
         old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
         new_type, warning = self._resolve(None if request.type == old_type else changes.get("type"))
         instance = self._operator.change_instance(
             request.id,
-            lambda current: apply_changes(current, NewInstance, changes),
+            lambda current: apply_changes(
+                current, NewInstance, changes, merge_maps=request.merge_maps
+            ),
             new_type=new_type,
             force=request.force,
         )
@@ -440,13 +435,17 @@ class CloudService:
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
-        changes = to_dict(request, "force", "set_tags", "remove_tags")
-        if "type" in changes:
-            changes["type"] = request.type or None
+        changes = scenario_fields(request, "set_tags", "remove_tags")
         set_tags = validate(Tags, dict(request.set_tags), "set_tags")
 
         def update(current: Disk) -> Disk:
-            tags = {**changes.get("tags", current.tags), **set_tags}
+            keeps_all = request.merge_maps or "tags" not in changes
+            kept = {
+                key: value
+                for key, value in current.tags.items()
+                if keeps_all or key.startswith(_DRIVER_TAG_PREFIX)
+            }
+            tags = kept | (changes.get("tags") or {}) | set_tags
             remaining = {
                 key: value for key, value in tags.items() if key not in request.remove_tags
             }
@@ -575,7 +574,7 @@ class CloudService:
         api = self._state.cloud.api
         for meter in api.meters():
             quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
-            yield message(pb.Api, meter, quota=quota, warnings=())
+            yield message(pb.Api, meter, quota=quota)
 
 
 def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
@@ -603,12 +602,12 @@ def _warn_about_reasons(health: Iterable[str]) -> None:
 
 def _new_resource_fields(request: Any) -> dict[str, Any]:
     """Return the fields of an Add request, treating empty strings as unset."""
-    return {key: value for key, value in to_dict(request, "force").items() if value != ""}
+    return {key: value for key, value in scenario_fields(request).items() if value != ""}
 
 
 def _interface_count(request: Any) -> int:
     required(request, "instance")
-    count: int = validate(_Count, request.count, "count")
+    count: int = validate(InterfaceCount, request.count, "count")
     if request.id and count > 1:
         raise InvalidInput(("count",), f"must be 1 when id is set, got {count}")
-    return count or 1
+    return count if request.HasField("count") and not request.id else 1

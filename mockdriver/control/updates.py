@@ -1,39 +1,67 @@
-"""Applies the partial updates in Change requests to cloud records."""
+"""Reads Add and Change requests as scenario data, and applies changes to cloud records."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Annotated, Any, TypeVar
 
+from mockdriver.control.messages import to_dict
+from mockdriver.control.v1 import MESSAGE_FIELDS
 from mockdriver.scenario.codec import data, record_values
 from mockdriver.validation.errors import InvalidInput, raise_if_any
+from mockdriver.validation.field_types import Integer
 from mockdriver.validation.models import Model, validate
+from mockdriver.validation.request_fields import COUNT_FIELDS
+
+MAX_INTERFACES_PER_REQUEST = 1_000
+"""The maximum number of network interfaces that one request can add or remove."""
+
+InterfaceCount = Annotated[int, Integer(0, MAX_INTERFACES_PER_REQUEST)]
+_DiskCount = Annotated[int, Integer(0, 100_000)]
 
 _SIZES = ("size_gib", "size_bytes")
 
 _Record = TypeVar("_Record")
 
 
-def apply_changes(record: _Record, model: type[Model], changes: Mapping[str, Any]) -> _Record:
-    """Return a copy of `record` with the fields of a Change request applied. Raises InvalidInput.
+def scenario_fields(request: Any, *exclude: str) -> dict[str, Any]:
+    """Return a resource's fields as a scenario would write them. Raises InvalidInput.
 
-    `model` is the scenario model that validates the result. Protobuf cannot distinguish an empty
-    list or map from an omitted one, so a request resets a field by setting `no_<field>`, such as
-    `no_topology`.
+    This reverses `validation.request_fields`: `no_slots` becomes `slots: null`, for example.
+    """
+    fields = to_dict(request, "force", "merge_maps", *MESSAGE_FIELDS, *exclude)
+
+    def move(source: str, key: str, value: object) -> None:
+        if key in fields:
+            raise InvalidInput((source,), f"cannot be combined with {key}")
+        fields[key] = value
+
+    for source in [name for name in fields if name.startswith("no_")]:
+        if fields.pop(source):
+            move(source, source.removeprefix("no_"), None)
+    for key, source in COUNT_FIELDS.items():
+        if source in fields:
+            count_type = InterfaceCount if key == "network_interfaces" else _DiskCount
+            move(source, key, validate(count_type, fields.pop(source), source))
+    return fields | {key: None for key in ("type", "default_disk_type") if fields.get(key) == ""}
+
+
+def apply_changes(
+    record: _Record, model: type[Model], changes: Mapping[str, Any], *, merge_maps: bool = False
+) -> _Record:
+    """Return a copy of `record` with the result of `scenario_fields` applied. Raises InvalidInput.
+
+    `model` is the scenario model that validates the result.
     """
     changes = dict(changes)
     fields = {item.alias or name: name for name, item in model.model_fields.items()}
-    for key in fields:
-        if changes.pop(f"no_{key}", False):
-            if changes.get(key) is not None:
-                raise InvalidInput((f"no_{key}",), f"cannot be combined with {key}")
-            changes[key] = None
     immutable = [key for key in changes if not hasattr(record, fields.get(key, ""))]
     raise_if_any(((key,), "cannot be changed") for key in immutable)
     current = data(record, model)
-    if "health" in changes:  # conditions that the request omits are kept
-        changes["health"] = {**current["health"], **changes["health"]}
+    for key, value in changes.items():
+        if isinstance(value, dict) and (merge_maps or key == "health"):
+            changes[key] = {**current[key], **value}
     if changes.keys() & _SIZES:
         changes = dict.fromkeys(_SIZES) | changes
     new = record_values(validate(model, current | changes))

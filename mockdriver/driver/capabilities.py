@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from mockdriver.scenario.capability_names import NAMES
+from mockdriver.validation.scalars import BOOLEANS
 
 _Response = TypeVar("_Response", bound=Any)
 
@@ -92,7 +93,7 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
     The service is optional if the name is unique among all CSI capabilities.
     """
     name, _, value = text.partition("=")
-    if value.lower() not in ("on", "off"):
+    if value.lower() not in BOOLEANS:
         raise CapabilityError(f"{text}: expected [service.]NAME=on|off")
     service, dot, short = name.lower().rpartition(".")
     matches = [
@@ -105,7 +106,7 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
     if not matches:
         known = ", ".join(map(str, ALL))
         raise CapabilityError(f"{name}: unknown capability; expected one of: {known}")
-    return matches[0], value.lower() == "on"
+    return matches[0], BOOLEANS[value.lower()]
 
 
 def is_on_by_default(capability: Capability) -> bool:

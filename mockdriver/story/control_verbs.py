@@ -28,6 +28,7 @@ from mockdriver.validation.field_types import Seconds
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
 from mockdriver.validation.proto_json import field_json, fill
+from mockdriver.validation.request_fields import can_be_cleared, rewrite
 
 RPCS: Mapping[str, MethodDescriptor] = {
     re.sub(r"(?<=.)([A-Z])", r"_\1", method.name).lower(): method
@@ -103,8 +104,7 @@ def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
     """Return a step's arguments under their canonical names. Raises InvalidInput.
 
     If a verb has only one argument, the step may omit its name, as in `advance: 30s`. An argument
-    set to null is dropped, unless the request has a `no_` field for it: `slots: null` is kept, and
-    later sets `no_slots`.
+    set to null is dropped, unless it clears its field, as `slots: null` does.
     """
     fields, names = arguments_of(verb), _argument_names(verb)
     if len(fields) == 1 and not isinstance(arguments, dict):
@@ -112,7 +112,9 @@ def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
     return {
         name: value
         for name, value in respell(validate(dict[str, Any], arguments), _spellings(verb)).items()
-        if value is not None or f"no_{name}" in fields or name not in names
+        if value is not None
+        or name not in names
+        or (name in fields and can_be_cleared(fields[name]))
     }
 
 
@@ -183,11 +185,9 @@ def _argument_json(verb: str, form: Form, argument: str, value: object) -> dict[
             raise InvalidInput((), f"{argument} cannot be combined with the other arguments")
         raise InvalidInput((), unknown_name_error("argument", argument, _argument_names(verb)))
     parent, field = fields[name]
-    data: dict[str, Any]
-    if value is None and f"no_{name}" in fields:
-        data = {f"no_{name}": True}
-    elif name in _DURATION_FIELDS:
+    name, value = rewrite(field, value)
+    if name in _DURATION_FIELDS:
         data = {name: validate(_Duration, value)}
     else:
-        data = {name: field_json(field, value)}
+        data = {name: field_json(field.containing_type.fields_by_name[name], value)}
     return {parent: data} if parent else data

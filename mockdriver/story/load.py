@@ -12,7 +12,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.report import Report
 from mockdriver.story.model import Step
 from mockdriver.story.reader import StoryReader, with_all_requests
-from mockdriver.story.shorthands import MULTIPLIERS, count_of
+from mockdriver.story.shorthands import MULTIPLIERS, count_of, is_count
 from mockdriver.validation.errors import Diagnostic, ScenarioErrors
 from mockdriver.validation.scalars import as_text
 
@@ -78,5 +78,5 @@ def _counts(step: Step) -> Iterator[tuple[str, int, int]]:
     arguments = {key: as_text(value) for key, value in step.raw_arguments.items()}
     instance = arguments.get("instance") or arguments.get("id")
     for key in MULTIPLIERS[step.verb]:
-        if isinstance(arguments.get(key), str) and (count := count_of(arguments, key)):
+        if is_count(arguments.get(key)) and (count := count_of(arguments, key)):
             yield key, count, len(f"{instance}-{key}-{count}".encode())

@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 
 from mockdriver.cloud import API_NAMES
-from mockdriver.control.cloud_service import MAX_INTERFACES_PER_REQUEST
+from mockdriver.control.updates import MAX_INTERFACES_PER_REQUEST
 from mockdriver.scenario.cloud_model import ApiName, Quotas
 from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.field_types import Integer
 from mockdriver.validation.models import validate
+from mockdriver.validation.scalars import is_single_name
 
 MAX_COUNT = 100_000
 
@@ -53,8 +54,13 @@ def with_small_counts(verb: str, arguments: _Arguments) -> _Arguments:
     return arguments | {
         key: str(min(validate(_Count, arguments[key], key), 1))
         for key in MULTIPLIERS.get(verb, ())
-        if key in arguments and (key == "count" or isinstance(arguments[key], str))
+        if key in arguments and (key == "count" or is_count(arguments[key]))
     }
+
+
+def is_count(value: object) -> bool:
+    """Return whether an argument that takes a count or IDs must be read as a count."""
+    return isinstance(value, str) and not is_single_name(value)
 
 
 def count_of(arguments: Mapping[str, Any], key: str = "count") -> int | None:
@@ -79,13 +85,11 @@ def _network_interfaces(verb: str, arguments: _Arguments) -> _Calls:
 
 
 def _add_instance(verb: str, arguments: _Arguments) -> _Calls:
-    for key in ("network_interfaces", "attached", "published"):
-        if isinstance(arguments.get(key), str):
-            count = validate(_Count, arguments.pop(key), key)
-            if key == "network_interfaces":
-                arguments["network_interface_count"] = count
-            else:
-                arguments[key] = [f"{arguments.get('id')}-{key}-{n + 1}" for n in range(count)]
+    # The player needs the IDs of the disks, so it does not leave their counts to the server.
+    for key in MULTIPLIERS[verb]:
+        if is_count(arguments.get(key)):
+            count = validate(_Count, arguments[key], key)
+            arguments[key] = [f"{arguments.get('id')}-{key}-{n + 1}" for n in range(count)]
     yield verb, arguments
 
 

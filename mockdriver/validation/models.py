@@ -9,7 +9,18 @@ from enum import StrEnum
 from functools import cache
 from itertools import islice, takewhile
 from types import UnionType
-from typing import Any, Literal, NamedTuple, TypeVar, Union, cast, get_args, get_origin, overload
+from typing import (
+    Annotated,
+    Any,
+    Literal,
+    NamedTuple,
+    TypeVar,
+    Union,
+    cast,
+    get_args,
+    get_origin,
+    overload,
+)
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -24,6 +35,7 @@ from mockdriver.validation.errors import (
     unknown_name_error,
 )
 from mockdriver.validation.keys import fold, keyword, respell
+from mockdriver.validation.scalars import is_single_name
 
 _T = TypeVar("_T")
 
@@ -106,7 +118,7 @@ class Model(BaseModel):
         """Accept camelCase keys and keywords in any case, and skip `x-` keys and null defaults."""
         if not isinstance(data, dict):
             return data
-        spellings, canonical, nullable, keywords = _key_table(cls)
+        spellings, canonical, nullable, keywords, lists = _key_table(cls)
         if not canonical.issuperset(data):
             data = respell(data, spellings)
         result: dict[str, Any] = {}
@@ -120,6 +132,8 @@ class Model(BaseModel):
                     break
             elif key in keywords and isinstance(value, str):
                 result[key] = keyword(value, keywords[key])
+            elif key in lists and is_single_name(value):
+                result[key] = [value]
             elif value is not None or key in nullable:
                 result[key] = value
         return result
@@ -142,6 +156,14 @@ def _is_list_of_models(type_: object) -> bool:
     return get_origin(type_) is tuple and _is_model(get_args(type_)[0])
 
 
+def _lists_names(type_: object) -> bool:
+    """Return whether a type is a tuple of strings, or a union that includes one."""
+    origin, arguments = get_origin(type_), get_args(type_)
+    if origin is tuple:
+        return str in (arguments[0], getattr(arguments[0], "__origin__", None))
+    return origin in (Union, UnionType, Annotated) and any(map(_lists_names, arguments))
+
+
 def _is_below_error_limit(_: object) -> bool:
     return (_errors_found.get() or 0) < MAX_ERRORS
 
@@ -154,6 +176,8 @@ class _KeyTable(NamedTuple):
     """The keys that default to None."""
     keywords: Mapping[str, tuple[str, ...]]
     """The allowed values of each key that has a fixed set of them."""
+    lists: frozenset[str]
+    """The keys that take a list of names."""
 
 
 @cache
@@ -168,6 +192,7 @@ def _key_table(model: type[Model]) -> _KeyTable:
             for name, field in fields
             if (words := _keywords(field.annotation))
         },
+        frozenset(field.alias or name for name, field in fields if _lists_names(field.annotation)),
     )
 
 

@@ -28,6 +28,7 @@ from mockdriver.validation.field_types import Bytes, Int64, Integer, Seconds, Ut
 from mockdriver.validation.keys import by_fold, keyword, respell
 from mockdriver.validation.models import validate
 from mockdriver.validation.proto_scalars import parse_scalar
+from mockdriver.validation.request_fields import rewrite
 from mockdriver.validation.scalars import as_text
 
 _Int32 = Annotated[int, Integer(-(2**31), 2**31 - 1)]
@@ -57,6 +58,10 @@ def message_json(descriptor: Any, data: object) -> dict[str, Any]:
         return None if value is None else field_json(fields[name], value)
 
     values = respell(validate(dict[str, Any], data), by_fold(fields))
+    values = dict(
+        rewrite(fields[name], value) if name in fields else (name, value)
+        for name, value in values.items()
+    )
     converted = _collect((name, partial(convert, name, value)) for name, value in values.items())
     return {name: value for name, value in converted.items() if value is not None}
 

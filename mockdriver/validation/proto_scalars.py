@@ -8,14 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from mockdriver.validation.quantities import parse_bytes, parse_gib, parse_integer
-from mockdriver.validation.scalars import as_text
+from mockdriver.validation.scalars import BOOLEANS, as_text
 
 _BYTE_SUFFIXES = ("_bytes", "_capacity", "_offset")
-_BOOLEANS = {
-    **dict.fromkeys(("true", "t", "yes", "y", "on", "1"), True),
-    **dict.fromkeys(("false", "f", "no", "n", "off", "0"), False),
-}
-"""The spellings that pydantic accepts in the scenario models."""
 
 
 def is_size(field: Any) -> bool:
@@ -36,5 +31,5 @@ def parse_scalar(field: Any, value: object) -> object:
     if field.cpp_type in (field.CPPTYPE_INT32, field.CPPTYPE_INT64):
         return parse_integer(value)
     if field.cpp_type == field.CPPTYPE_BOOL:
-        return _BOOLEANS.get(str(as_text(value)).lower(), value)
+        return BOOLEANS.get(str(as_text(value)).lower(), value)
     return value

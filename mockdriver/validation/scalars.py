@@ -11,6 +11,12 @@ from typing import Any
 
 JSON_LITERAL = re.compile(r"true|false|-?(0|[1-9][0-9]{0,18})(\.[0-9]{1,17})?")
 
+BOOLEANS = {
+    **dict.fromkeys(("true", "t", "yes", "y", "on", "1"), True),
+    **dict.fromkeys(("false", "f", "no", "n", "off", "0"), False),
+}
+"""The spellings of a boolean, in lowercase. They are the ones that pydantic accepts."""
+
 
 class Unquoted(str):
     """An unquoted scalar that looks like a JSON number or boolean."""
@@ -38,3 +44,15 @@ def as_json(value: Any) -> Any:
 def as_text(value: Any) -> Any:
     """Return a number or boolean as a string, and any other value unchanged."""
     return json.dumps(value) if isinstance(value, bool | int | float) else value
+
+
+def is_single_name(value: object) -> bool:
+    """Return whether a value can stand for a list of one name, as `vol-1` can.
+
+    `3`, `off`, `none` and `a, b` cannot, because their author probably meant something else.
+    """
+    return (
+        isinstance(value, str)
+        and re.fullmatch(r"[A-Za-z/{][^\s,;]*", value) is not None
+        and value.lower() not in (*BOOLEANS, "none", "all")
+    )

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+import click
+
 from mockdriver.cli.ctl.field_help import OUTPUT_ONLY_FAULT_FIELDS
 from mockdriver.cli.ctl.requests import Data
+from mockdriver.message_text import printable
 
 
 def before_call(rpc: str, data: Data) -> list[str]:
@@ -40,10 +43,15 @@ def before_stream(count: Any) -> list[str]:
 
 
 def after_call(request: Any, response: Any) -> list[str]:
-    """Return the server's warnings, and the reasons why a query's result is incomplete."""
+    """Return the server's warnings, and the reasons why a query's result is incomplete.
+
+    Notices are printed at once, because they do not affect the exit code.
+    """
     from mockdriver.client.timeline import missing_events  # noqa: PLC0415 - keeps --help fast
     from mockdriver.client.warning_reporter import response_warnings  # noqa: PLC0415
 
+    for notice in getattr(response, "notices", ()):
+        click.echo(f"notice: {printable(notice)}", err=True)
     warnings = response_warnings(response)
     if response.DESCRIPTOR.name == "Timeline":
         return [*warnings, *missing_events(response, request.limit)]

@@ -23,7 +23,7 @@ from mockdriver.message_text import quoted
 from mockdriver.validation.dropped_values import dropped_values, ignored
 from mockdriver.validation.errors import unknown_name
 from mockdriver.validation.id_fields import NODE, SNAPSHOT, VOLUME, kind_of
-from mockdriver.validation.proto_scalars import parse_scalar
+from mockdriver.validation.request_fields import as_count, can_be_cleared, request_fields
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 Data = dict[str, Any]
@@ -42,39 +42,11 @@ def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) ->
     from google.protobuf.json_format import ParseDict, ParseError  # noqa: PLC0415 - keeps --help fast
 
     request = method.request_type.DESCRIPTOR
-    data = _parse_notations(request, data_of(request, args, positional))
+    data = data_of(request, args, positional)
     try:
-        return ParseDict(data, method.request_type())
-    except ParseError as error:
+        return ParseDict(request_fields(request, data), method.request_type())
+    except (ParseError, ValueError) as error:
         raise click.BadParameter(with_example(str(error))) from None
-
-
-def _parse_notations(message: Descriptor, data: Data) -> Data:
-    """Convert shorthand such as `10Gi`, `0x10` and `yes` in `data` to protobuf JSON values.
-
-    Stories accept the same shorthand. Raises BadParameter for an invalid value.
-
-    Unknown fields and values of the wrong shape are left for protobuf to report.
-    """
-    fields = {name: field for field in message.fields for name in (field.name, field.json_name)}
-    return {
-        name: _parse_field(fields[name], value) if name in fields else value
-        for name, value in data.items()
-    }
-
-
-def _parse_field(field: FieldDescriptor, value: Any) -> Any:
-    if isinstance(value, list):
-        return [_parse_field(field, item) for item in value]
-    if isinstance(value, dict) and is_map(field):
-        value_field = field.message_type.fields_by_name["value"]
-        return {key: _parse_field(value_field, item) for key, item in value.items()}
-    if isinstance(value, dict) and field.message_type is not None:
-        return _parse_notations(field.message_type, value)
-    try:
-        return parse_scalar(field, value)
-    except ValueError as error:
-        raise click.BadParameter(f"{field.name}: {error}") from None
 
 
 def data_of(request: Descriptor, args: Iterable[str], positional: Sequence[str] = ()) -> Data:
@@ -144,7 +116,14 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
     parent, field = known[name]
     if parent:
         data = data.setdefault(parent, {})
+    if is_repeated(field) and not isinstance(earlier := data.get(name, []), list | dict):
+        # A repeated argument lists IDs, even if the first one looked like a count.
+        del data[name]
+        if earlier is not None and not is_map(field):
+            data[name] = [str(earlier)]
     if is_map(field) and rest:
+        if name not in data and "merge_maps" in request.fields_by_name:
+            data.setdefault("merge_maps", True)  # `tags.owner=me` sets only that tag.
         data.setdefault(name, {})[rest] = _parse_value(
             field.message_type.fields_by_name["value"], text
         )
@@ -155,6 +134,16 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
         _put(nested, field.message_type, rest, text)
     elif rest:
         raise click.BadParameter(f"invalid path {quoted(path)}: {name} has no fields")
+    else:
+        _set_field(data, field, text)
+
+
+def _set_field(data: Data, field: FieldDescriptor, text: str) -> None:
+    name = field.name
+    if text == "null" and can_be_cleared(field):
+        data[name] = None
+    elif name not in data and as_count(field, text) is not None:
+        data[name] = text
     elif is_map(field):
         data.setdefault(name, {}).update(_json_object(text))
     elif is_repeated(field):

@@ -3,27 +3,16 @@
 Requests and responses share one message per resource, but some fields apply to only one of them.
 """
 
+import re
 from typing import Any
 
-_REQUEST_ONLY = frozenset(
-    {
-        "CloudSettings.no_regional_parameters",
-        "Disk.force",
-        "Disk.no_replica_zones",
-        "Disk.remove_tags",
-        "Disk.set_tags",
-        "DiskType.no_capacity_gib",
-        "DiskType.no_topology",
-        "Instance.attached",
-        "Instance.force",
-        "Instance.network_interface_count",
-        "Instance.no_topology",
-        "Instance.published",
-        "InstanceType.no_disk_types",
-        "InstanceType.no_slots",
-        "InstanceType.no_topology",
-    }
-)
+MESSAGE_FIELDS = ("warnings", "notices")
+"""The fields in which a response comments on its request."""
+
+_RESOURCES = ("CloudSettings", "Disk", "DiskSnapshot", "DiskType", "Instance", "InstanceType")
+_REQUEST_ONLY = re.compile(r"no_\w+|\w+_count|\w+_tags|attached|published|force|merge_maps")
+"""The fields of the messages in _RESOURCES that only requests set."""
+
 _RESPONSE_ONLY = frozenset(
     {
         "Disk.instances",
@@ -32,15 +21,14 @@ _RESPONSE_ONLY = frozenset(
         "Instance.local_disks",
         "Instance.slot_users",
         "Instance.slots",
-        "Instance.warnings",
-        "InstanceType.warnings",
+        *(f"{resource}.{name}" for resource in _RESOURCES for name in MESSAGE_FIELDS),
     }
 )
 
 
 def is_response_field(field: Any) -> bool:
     """Return whether a field, given by its descriptor, can appear in a response."""
-    return f"{field.containing_type.name}.{field.name}" not in _REQUEST_ONLY
+    return not (field.containing_type.name in _RESOURCES and _REQUEST_ONLY.fullmatch(field.name))
 
 
 def is_request_field(field: Any) -> bool:
