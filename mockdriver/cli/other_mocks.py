@@ -10,7 +10,7 @@ from mockdriver.cli.options import GroupedCommand
 from mockdriver.message_text import printable
 
 EQUIVALENTS = {
-    ("attach-limit", "maxvolumespernode"): "the scenario key cloud.instance_types.NAME.slots",
+    ("attach-limit", "maxvolumespernode"): "--attach-limit N",
     ("hooks-file",): "faults, in a scenario or with mockdriver ctl fail",
     ("enable-attach", "disable-attach"): "--capability PUBLISH_UNPUBLISH_VOLUME=on|off",
     ("enable-topology",): "--capability VOLUME_ACCESSIBILITY_CONSTRAINTS=on|off",
@@ -42,7 +42,7 @@ class CommandWithHints(GroupedCommand):
                 f"{flag} is an option of another mock driver; use {equivalent}"
                 for flag in flags
                 for names, equivalent in EQUIVALENTS.items()
-                if flag.lstrip("-") in names
+                if flag.lstrip("-") in names and flag != "--attach-limit"
             ]:
                 ctx.fail("\n".join(hints))
             raise

@@ -48,6 +48,7 @@ from mockdriver.scenario.cloud_model import (
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.driver_model import reason_problems
+from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
 from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
@@ -318,7 +319,8 @@ class CloudService:
         required(request, "id")
         fields = _new_resource_fields(request)
         cloud, template = self._state.cloud, self._state.loaded.instance_template
-        model = validate(NewInstance, fields)
+        has_limit = self._state.loaded.flags.attach_limit is not None
+        model = validate(NewInstance, {"type": ATTACH_LIMIT_TYPE if has_limit else None} | fields)
         if template is not None and self._state.joins(request.id):
             plan = plan_from_template(cloud, template, request.id, fields)
         else:

@@ -15,6 +15,7 @@ from mockdriver.scenario.build import build_from_plan
 from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
+from mockdriver.scenario.flags import NO_FLAGS, Flags, with_attach_limit
 from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.instance_types import lost_limit_warning
 from mockdriver.scenario.joining import AutoJoin, check_template
@@ -25,16 +26,16 @@ from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
 
 
-def load(file_or_name: str) -> LoadedScenario:
+def load(file_or_name: str, flags: Flags = NO_FLAGS) -> LoadedScenario:
     """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioErrors."""
-    return loads(*read_source(file_or_name))
+    return loads(*read_source(file_or_name), flags)
 
 
 @collector_paused()
-def loads(text: str, file: str = "scenario") -> LoadedScenario:
+def loads(text: str, file: str = "scenario", flags: Flags = NO_FLAGS) -> LoadedScenario:
     """Load a scenario from text. Raises ScenarioErrors."""
     report = Report(text, file)
-    scenario = read_scenario(report)
+    scenario = read_scenario(report, flags)
     if scenario is None:
         raise ScenarioErrors(report.errors)
     return scenario
@@ -46,7 +47,7 @@ def read_source(file_or_name: str) -> tuple[str, str]:
     return read_text(path, name), name
 
 
-def read_scenario(report: Report) -> LoadedScenario | None:
+def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
     The phases run from the cheapest to the most expensive: keys and values, faults, the size of the
@@ -57,6 +58,10 @@ def read_scenario(report: Report) -> LoadedScenario | None:
     if model is None:
         return None
     _check_faults(report, model.faults)
+    if flags.attach_limit is not None:
+        with report.catching(("cloud",)):
+            limited = with_attach_limit(model.cloud, flags.attach_limit)
+            model = model.model_copy(update={"cloud": limited})
     cloud = _build_checked(model.cloud, report)
     if cloud is None:
         return None
@@ -76,6 +81,8 @@ def read_scenario(report: Report) -> LoadedScenario | None:
         faults=model.faults,
         warnings=report.warnings(),
         instance_template=model.cloud.instance_template,
+        notices=tuple(report.notices),
+        flags=flags,
     )
 
 

@@ -12,6 +12,7 @@ from mockdriver.cloud import CloudSnapshot
 from mockdriver.faults.fault_model import MAX_FAULTS, FaultModel
 from mockdriver.scenario.cloud_model import CloudModel, InstanceTemplate
 from mockdriver.scenario.driver_model import DriverModel
+from mockdriver.scenario.flags import NO_FLAGS, Flags
 from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.errors import Diagnostic
 from mockdriver.validation.models import Model
@@ -49,6 +50,7 @@ class LoadedScenario:
 
     `file` is the file name to show in messages, and `text` is the file's content. `start` is the
     initial state of the cloud, and `instances` are the instance IDs in that state.
+    `warnings` fail a test in strict mode, and `notices` do not.
     """
 
     file: str
@@ -61,3 +63,5 @@ class LoadedScenario:
     faults: tuple[FaultModel, ...]
     warnings: tuple[Diagnostic, ...]
     instance_template: InstanceTemplate | None = None
+    notices: tuple[Diagnostic, ...] = ()
+    flags: Flags = NO_FLAGS

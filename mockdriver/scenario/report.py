@@ -42,6 +42,7 @@ class Report:
         self.file = printable(file)
         self.document = read_document(text, file) if document is None else document
         self.errors: list[Diagnostic] = []
+        self.notices: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.may_join: Callable[[str], bool] = lambda _: False
         self.join_hint = ""
@@ -77,6 +78,11 @@ class Report:
     def warn(self, path: Path, text: str) -> None:
         if len(self._warnings) < MAX_ERRORS:
             self._warnings[path, text] = None
+
+    def notice(self, path: Path, text: str) -> None:
+        """Point out documented behavior that is easy to miss. This never fails a strict test."""
+        if len(self.notices) < MAX_ERRORS:
+            self.notices.append(self.located(path, text))
 
     def warnings(self) -> tuple[Diagnostic, ...]:
         unknown = islice(self._unknown_nodes(), MAX_ERRORS)

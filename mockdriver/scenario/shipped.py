@@ -13,6 +13,9 @@ from mockdriver.validation.errors import fatal_error, unknown_name
 DEFAULT = "kep-6011-example"
 """The scenario that a server uses by default."""
 
+EMPTY_NODES = "empty-nodes"
+"""The default with --attach-limit."""
+
 
 def directory() -> Path:
     package = Path(mockdriver.__file__).parent

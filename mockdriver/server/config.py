@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mockdriver.driver.capabilities import Capability
 from mockdriver.endpoint import TcpAddress
+from mockdriver.scenario import shipped
+from mockdriver.scenario.cloud_model import InstanceTemplate
+from mockdriver.scenario.flags import Flags
+from mockdriver.scenario.loader import load
+from mockdriver.scenario.model import LoadedScenario
 
 BIND, DIRECTORY = "bind", "directory"
 
@@ -52,6 +57,25 @@ class ServerConfig:
     grace_seconds: float
     until_stdin_closes: bool
     seed: int | None
+    attach_limit: int | None = None
+
+    def load_scenario(self) -> LoadedScenario:
+        """Load the scenario that the server starts with. Raises ScenarioErrors."""
+        capabilities = tuple((str(name), is_on) for name, is_on in self.switches.items())
+        flags = Flags(self.attach_limit, capabilities)
+        if self.scenario is not None:
+            return load(self.scenario, flags)
+        if self.attach_limit is not None:
+            return load(shipped.EMPTY_NODES, flags)
+        template = InstanceTemplate(type="shared-25", boot_disk="{node}-boot")
+        return replace(load(shipped.DEFAULT, flags), instance_template=template)
+
+    def joining_nodes(self, loaded: LoadedScenario) -> list[str]:
+        """Return the IDs in --nodes that join from the template. A pattern makes no node join."""
+        if loaded.instance_template is None:
+            return []
+        ids = [text for text in self.node_patterns if set(text).isdisjoint("*?[")]
+        return [id for id in ids if id not in loaded.instances]
 
 
 class OptionError(ValueError):

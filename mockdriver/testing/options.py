@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
 from itertools import pairwise
 from pathlib import Path
-from typing import Literal, NamedTuple, TypedDict, cast
+from typing import Any, Literal, NamedTuple, TypedDict, cast, get_type_hints
+
+from mockdriver.client.warning_reporter import WarningReporter
+from mockdriver.validation.dropped_values import ignored
 
 START_TIMEOUT_SECONDS = 60.0
 GRACE_SECONDS = 1.0
@@ -66,6 +71,8 @@ def _mapping_to_dict(value: object) -> object:
 class ServeOptions(TypedDict, total=False):
     """The options of `mockdriver serve`, as keyword arguments."""
 
+    attach_limit: int
+    """Give each node room for this many volumes. The scenario must set no limits of its own."""
     capabilities: Mapping[str, bool]
     """Capabilities to enable or disable, for example `{"GET_NODE_INFO": False}`."""
     driver_name: str
@@ -94,15 +101,62 @@ class ServeOptions(TypedDict, total=False):
     """Turn warnings into failures. Defaults to the MOCKDRIVER_STRICT environment variable."""
 
 
-_PASS_THROUGH = ("driver_name", "node", "node_info_reply", "node_mounts", "seed", "grace_seconds")
+_PASS_THROUGH = (
+    "attach_limit",
+    "driver_name",
+    "node",
+    "node_info_reply",
+    "node_mounts",
+    "seed",
+    "grace_seconds",
+)
 
 
 def known_options(options: Mapping[str, object]) -> ServeOptions:
-    """Return the options unchanged. Raises TypeError if one is unknown."""
+    """Return a validated copy of the options, without those that are None.
+
+    Raises TypeError if an option is unknown or has an invalid value.
+    """
     known = ServeOptions.__annotations__
     if unknown := sorted(options.keys() - known.keys()):
         raise TypeError(f"unknown option {unknown[0]}; valid options: scenario, {', '.join(known)}")
-    return cast(ServeOptions, options)
+    valid = {name: _validated(name, value) for name, value in options.items() if value is not None}
+    if valid.get("nodes") == []:  # Without --nodes, the server would serve all of them.
+        del valid["nodes"]
+    return cast(ServeOptions, valid)
+
+
+def _validated(name: str, value: object) -> object:
+    from pydantic import ValidationError  # noqa: PLC0415 - slow, and most tests set no option
+
+    if isinstance(value, Mapping) and name == "capabilities":
+        value = {key: item for key, item in value.items() if item is not None}
+    elif isinstance(value, Iterable) and name in ("nodes", "serve_options"):
+        items = [value] if isinstance(value, str) else value
+        value = [os.fspath(item) if isinstance(item, os.PathLike) else item for item in items]
+    try:
+        return _adapter(name).validate_python(value)
+    except ValidationError as error:
+        raise TypeError(f"invalid option {name}={value!r}: {error.errors()[0]['msg']}") from None
+
+
+@cache
+def _adapter(name: str) -> Any:
+    from pydantic import TypeAdapter  # noqa: PLC0415 - see above
+
+    return TypeAdapter(get_type_hints(ServeOptions)[name], config={"coerce_numbers_to_str": True})
+
+
+def chosen_scenario(scenario: Scenario | None, options: ServeOptions) -> Scenario:
+    """Return the scenario that a test names, or else the one that its options select."""
+    flags = arguments(options, Path())
+    in_flags = flag_value(flags, "--scenario")
+    if scenario is None:
+        default = "empty-nodes" if flag_value(flags, "--attach-limit") else DEFAULT_SCENARIO
+        return in_flags or default
+    if in_flags not in ("", str(scenario)):
+        WarningReporter(options.get("strict")).report([ignored("--scenario", in_flags)])
+    return scenario
 
 
 def arguments(options: ServeOptions, folder: Path) -> list[str]:
