@@ -29,9 +29,9 @@ def option(
 ) -> Callable[[_Function], _Function]:
     """Declare a click option that an environment variable can also set.
 
-    The variable is `prefix` followed by the flag: MOCKDRIVER_LOG_FORMAT sets --log-format. `envvar`
-    adds a second name. `read` parses the value. If it raises ValueError, the message becomes a
-    usage error.
+    The variable is `prefix` followed by the flag: MOCKDRIVER_LOG_FORMAT sets --log-format. Each
+    alias has a variable too, and `envvar` adds another. `read` parses the value. If it raises
+    ValueError, the message becomes a usage error.
     """
 
     def read_value(ctx: click.Context, parameter: click.Parameter, value: Any) -> Any:
@@ -40,9 +40,16 @@ def option(
         except ValueError as error:
             raise click.BadParameter(str(error)) from None
 
-    default_variable = f"{prefix}{flag.removeprefix('--').replace('-', '_').upper()}"
-    variables = [default_variable, envvar] if envvar else default_variable
-    return click.option(flag, *names, envvar=variables, callback=read_value, **settings)
+    flags = [name for name in (flag, *names) if name.startswith("--")]
+    variables = [prefix + name.removeprefix("--").replace("-", "_").upper() for name in flags]
+    variables += [envvar] if envvar else []
+    return click.option(
+        flag,
+        *names,
+        envvar=variables if len(variables) > 1 else variables[0],
+        callback=read_value,
+        **settings,
+    )
 
 
 class GroupedCommand(click.Command):
