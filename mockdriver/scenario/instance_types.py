@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -72,13 +73,39 @@ def unknown_type_error(store: Store, name: str) -> str | UnknownName:
     can have a very different attachment limit.
     """
     profile = provider(store.region.provider)
+    known = [type_.name for type_ in store.instance_types]
+    if spelling := usual_spelling(store, name):
+        return f"unknown instance type {quoted(name)}, did you mean {quoted(spelling)}?"
     if profile.name_parts(name) is None or name in profile.cloud.instance_types:
-        known = [type_.name for type_ in store.instance_types]
         return replace(unknown_name_error("instance type", name, known), hint=_hint(store, name))
     return (
         f"unknown instance type {quoted(name)}, and the real {store.region.provider} driver has no "
         f"default limit; {_how_to_define(name, '<limit>')}"
     )
+
+
+def usual_spelling(store: Store, name: str) -> str | None:
+    """Return a type whose name differs only in letter case and separators, such as `M5 large`."""
+    words = _words(name)
+    for type_ in store.instance_types:
+        if type_.name != name and _words(type_.name.lower()) == _words(name.lower()):
+            return type_.name
+    profile = provider(store.region.provider)
+    candidates = (
+        name.strip().lower(),
+        f"{'-'.join(words[:-1])}.{words[-1]}".lower(),  # m7i-flex.large
+        f"{words[0]}.{'-'.join(words[1:])}".lower(),  # m7i.metal-24xl
+        "-".join(words).lower(),  # n2-standard-4
+        "_".join(words),  # Standard_D4s_v3
+        "_".join(["Standard", *words]),
+    )
+    return (
+        None if profile.type_by_rule(name) else next(filter(profile.type_by_rule, candidates), None)
+    )
+
+
+def _words(name: str) -> list[str]:
+    return re.split(r"[\s._-]+", name.strip())
 
 
 def _hint(store: Store, name: str) -> str:

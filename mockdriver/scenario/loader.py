@@ -54,6 +54,9 @@ def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | N
     cloud, and building the cloud. The later phases run only if all keys and values are valid.
     As always, the report raises ScenarioErrors once it is full.
     """
+    if not report.document.data:  # This is more likely a failed template than a scenario.
+        report.add((), "the file has no settings; expected a key such as scenario or cloud")
+        return None
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None

@@ -21,7 +21,7 @@ from mockdriver.validation.models import Model
 class ScenarioModel(Model):
     """A mockdriver scenario."""
 
-    scenario: str = Field(min_length=1)
+    scenario: str = Field(default="unnamed", min_length=1)
     """The scenario's name."""
     about: str = ""
     """A description of the scenario."""

@@ -42,9 +42,9 @@ class ScenarioSource(NamedTuple):
 def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioSource:
     """Resolve a scenario argument. File paths are relative to the directory `folder`.
 
-    A string is YAML if it has several lines or starts with `{` or `scenario:`. It is a path if it
-    contains a slash or ends in .yaml, .yml or .json. Any other string is a built-in name. Raises
-    OSError for an unreadable file, and TypeError for a value that a scenario cannot contain.
+    A string is YAML if it has several lines or starts with `{` or a top-level key. It is a path if
+    it contains a slash or ends in .yaml, .yml or .json. Any other string is a built-in name.
+    Raises OSError for an unreadable file, and TypeError for a value that a scenario cannot contain.
     """
     if isinstance(scenario, Mapping):
         # JSON is valid YAML, except for the surrogate pairs that `ensure_ascii` would produce.
@@ -52,7 +52,9 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
             yaml=json.dumps(scenario, ensure_ascii=False, default=_mapping_to_dict)
         )
     if isinstance(scenario, str):
-        if "\n" in scenario or scenario.lstrip().startswith(("{", "scenario:")):
+        if "\n" in scenario or scenario.lstrip().startswith(
+            ("{", "scenario:", "driver:", "cloud:", "faults:")
+        ):
             return ScenarioSource(yaml=scenario)
         if "/" not in scenario and not scenario.endswith((".yaml", ".yml", ".json")):
             return ScenarioSource(name=scenario)

@@ -18,7 +18,7 @@ _ID_KEYS = by_fold(
         *("hold", "barrier", "fault", "note", "message", "as", "step"),
     )
 )
-_ID_LISTS = by_fold((*ID_LISTS, "network_interfaces", "zones", "replica_zones"))
+_ID_LISTS = by_fold((*ID_LISTS, "network_interfaces", "zones", "replica_zones", "disks"))
 _USER_MAPS = by_fold(("tags", "parameters", "mutable_parameters", "topology", "volume_context"))
 
 _BOOLEANS = frozenset({"true", "false", "yes", "no", "on", "off"})
