@@ -19,6 +19,7 @@ from mockdriver.mounts.mount_table import MountRecord
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text
+from mockdriver.scenario.flags import Flags
 from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
@@ -64,9 +65,13 @@ class StateService:
         self, request: pb.LoadScenarioRequest, caller: CallContext
     ) -> pb.LoadScenarioResponse:
         with collector_paused():
-            loaded = _load_scenario(request)
+            loaded = _load_scenario(request, self._state.loaded.flags)
             kept = self._state.load(loaded, caller)
-        return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded) + kept)
+        return pb.LoadScenarioResponse(
+            name=loaded.name,
+            warnings=self._warnings(loaded) + kept,
+            notices=map(str, loaded.notices),
+        )
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
         name = request.name or self._state.loaded.name
@@ -81,7 +86,10 @@ class StateService:
         last_sequence = validate(Mark, test.last_sequence, "next_test", "last_sequence")
         with collector_paused():
             try:
-                scenario = _load_scenario(test.scenario) if test.HasField("scenario") else None
+                flags = self._state.loaded.flags
+                scenario = (
+                    _load_scenario(test.scenario, flags) if test.HasField("scenario") else None
+                )
             except InvalidInput as error:
                 raise error.inside("next_test", "scenario") from None
             self._state.begin_test(scenario, last_sequence, caller)
@@ -212,7 +220,7 @@ def _timestamp(epoch_seconds: float) -> Timestamp:
     )
 
 
-def _load_scenario(request: pb.LoadScenarioRequest) -> LoadedScenario:
+def _load_scenario(request: pb.LoadScenarioRequest, flags: Flags) -> LoadedScenario:
     """Load the requested scenario. `name` selects a built-in scenario and is never a file path."""
     if bool(request.name) == bool(request.yaml):
         actual = "both" if request.name else "neither"
@@ -220,10 +228,10 @@ def _load_scenario(request: pb.LoadScenarioRequest) -> LoadedScenario:
     try:
         if not request.name:
             text = decode(request.yaml.encode(), "scenario")
-            return loads(text, "scenario")
+            return loads(text, "scenario", flags)
         if request.name not in (known := shipped.names()):
             raise InvalidInput(("name",), unknown_name("built-in scenario", request.name, known))
         path, file = shipped.shipped_file(request.name)
-        return loads(read_text(path, file), file)
+        return loads(read_text(path, file), file, flags)
     except ScenarioErrors as errors:
         raise ScenarioRefused(str(errors)) from None

@@ -55,7 +55,7 @@ def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | N
     As always, the report raises ScenarioErrors once it is full.
     """
     if not report.document.data:  # This is more likely a failed template than a scenario.
-        report.add((), "the file has no settings; expected a key such as scenario or cloud")
+        report.add(("scenario",), "this key is required if the file has no other")
         return None
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:

@@ -7,7 +7,7 @@ import os
 import resource
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 
 import mockdriver
@@ -23,13 +23,9 @@ from mockdriver.mounts.targets import Targets
 from mockdriver.mounts.volume_mounts import CannotMount
 from mockdriver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.runtime import WallRuntime
-from mockdriver.scenario import shipped
 from mockdriver.scenario.build import build
-from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import plugin_name_problems
 from mockdriver.scenario.joining import CannotJoin
-from mockdriver.scenario.loader import load
-from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.agent_port import AgentPort
 from mockdriver.server.config import BIND, DIRECTORY, ServerConfig, option_errors
 from mockdriver.server.http_servers import http_servers
@@ -86,6 +82,9 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         if config.node is not None:
             with option_errors("--node", CannotJoin):
                 server.state.join(config.node)
+        with option_errors("--nodes", CannotJoin):
+            for node in config.joining_nodes(server.state.loaded):
+                server.state.join(node)
         agent_port = config.agents_address and AgentPort(config.agents_address, config)
         plan = _plan(config, server.cloud)
         http = http_servers(
@@ -138,7 +137,7 @@ def _raise_descriptor_limit() -> None:
 def _make_server(
     config: ServerConfig, runtime: WallRuntime, writers: Sequence[LineWriter]
 ) -> MockServer:
-    loaded = _load_scenario(config.scenario)
+    loaded = config.load_scenario()
     cloud = build(loaded, runtime)
     if config.seed is None:
         cloud.core.run_id = f"{runtime.id}-"
@@ -161,13 +160,6 @@ def _make_server(
         end_process=partial(crash, writers),
         agents=agents,
     )
-
-
-def _load_scenario(name: str | None) -> LoadedScenario:
-    if name is not None:
-        return load(name)
-    template = InstanceTemplate(type="shared-25", boot_disk="{node}-boot")
-    return replace(load(shipped.DEFAULT), instance_template=template)
 
 
 def crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
@@ -242,6 +234,8 @@ def _log_warnings(server: MockServer) -> None:
     loaded = server.state.loaded
     for warning in loaded.warnings:
         _log.warning("%s", warning)
+    for notice in loaded.notices:
+        _log.warning("notice: %s", notice)
     if server.name != loaded.driver.name:
         for problem in plugin_name_problems(server.name, loaded.driver.topology_keys):
             _log.warning("--driver-name: %s", problem)
