@@ -10,6 +10,7 @@ from typing import Any
 from mockdriver.cloud import attaching
 from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.core import CloudCore
+from mockdriver.cloud.disk_defaults import give_default_type
 from mockdriver.cloud.errors import (
     DiskInUse,
     DiskTypeInUse,
@@ -185,9 +186,11 @@ class Operator:
                     store.disks.add(Disk(boot_disk, instance.zone, boot=True))
                 attaching.attach(store, boot_disk, instance.id, force=force)
             for id, tags in disks:
-                if id not in store.disks:
+                if is_new := id not in store.disks:
                     store.disks.add(Disk(id, instance.zone))
                 attaching.attach(store, id, instance.id, tags=tags, force=force)
+                if is_new and tags:
+                    give_default_type(store, id, instance.id)
             for id in network_interfaces:
                 store.network_interfaces.add(NetworkInterface(id, instance.id))
             store.catch_up(instance.id)
@@ -380,7 +383,7 @@ class Operator:
         """
         with self._core as store:
             zone = store.instances[instance].zone
-            if make and disk not in store.disks:
+            if is_new := make and disk not in store.disks:
                 store.disks.add(Disk(disk, zone))
             existing = store.attachments.get((disk, instance))
             transition = IMMEDIATELY if immediately else store.region.transitions.attach
@@ -393,6 +396,8 @@ class Operator:
                 force=force,
                 any_zone=any_zone,
             )
+            if is_new and tags:
+                give_default_type(store, disk, instance)
             if existing is not None:  # The forced attach replaced the old attachment.
                 self._core.wake_watchers(existing)
             return attachment

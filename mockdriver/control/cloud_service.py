@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from math import ceil
 from operator import attrgetter
 from typing import Any
@@ -21,6 +22,7 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
+from mockdriver.cloud.disk_defaults import with_replicas
 from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
@@ -49,6 +51,7 @@ from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.driver_model import reason_problems
 from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
 from mockdriver.scenario.joining import plan_from_template
+from mockdriver.scenario.locations import usable_zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
 from mockdriver.state.server_state import ServerState
@@ -257,13 +260,16 @@ class CloudService:
         required(request, "name")
         changes = scenario_fields(request, "name")
         new_type, warning = self._resolve(request.name)
-        type_ = self._operator.change_type(
-            request.name,
-            lambda current: apply_changes(
-                current, InstanceTypeModel, changes, merge_maps=request.merge_maps
-            ),
-            new_type=new_type,
-        )
+        profile = provider(self._state.cloud.settings.provider)
+
+        def update(current: InstanceType) -> InstanceType:
+            new = apply_changes(current, InstanceTypeModel, changes, merge_maps=request.merge_maps)
+            has_real_limits = current.disk_types == profile.disk_limits(current.name, current.slots)
+            if has_real_limits and "disk_types" not in changes:
+                return replace(new, disk_types=profile.disk_limits(new.name, new.slots))
+            return new
+
+        type_ = self._operator.change_type(request.name, update, new_type=new_type)
         return _with_warning(self._describe(lambda _: type_), "" if "slots" in changes else warning)
 
     def RemoveInstanceType(
@@ -323,7 +329,7 @@ class CloudService:
         if template is not None and self._state.joins(request.id):
             plan = plan_from_template(cloud, template, request.id, fields)
         else:
-            plan = plan_instance(model, request.id, zone=cloud.settings.default_zone)
+            plan = plan_instance(model, request.id, zone=self._zone_for(request.id))
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, warning = self._resolve(plan.instance.type)
@@ -375,6 +381,11 @@ class CloudService:
         required(request, "id")
         self._admit(request.id)
         return pb.FillInstanceResponse(disks=self._operator.fill_instance(request.id))
+
+    def _zone_for(self, id: str) -> str:
+        """Return the zone of a new instance or disk whose request names none."""
+        cloud = self._state.cloud
+        return usable_zone_in_id(cloud, id) or cloud.settings.default_zone
 
     def _admit(self, node_id: str) -> None:
         """Let a node join, so that a test can prepare it before the CO's first call."""
@@ -433,8 +444,9 @@ class CloudService:
         required(request, "id")
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(DiskModel, _new_resource_fields(request))
-        zone = model.zone or self._state.cloud.inspect(lambda store: store.region.default_zone)
-        disk = record(Disk, model, zone=zone)
+        disk = record(Disk, model, zone=model.zone or self._zone_for(model.id))
+        if not request.no_replica_zones:
+            disk = self._state.cloud.inspect(lambda store: with_replicas(store, disk))
         self._operator.add_disk(disk, check_room=not request.force)
         return self._describe(lambda _: disk)
 
@@ -455,7 +467,10 @@ class CloudService:
             remaining = {
                 key: value for key, value in tags.items() if key not in request.remove_tags
             }
-            return apply_changes(current, DiskModel, {**changes, "tags": remaining})
+            disk = apply_changes(current, DiskModel, {**changes, "tags": remaining})
+            if disk.type == current.type or request.no_replica_zones:
+                return disk
+            return with_replicas(self._state.cloud.core.store, disk)
 
         disk = self._operator.change_disk(request.id, update, force=request.force)
         return self._describe(lambda _: disk)

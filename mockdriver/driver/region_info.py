@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from mockdriver.cloud import Cloud, DiskType, Instance, InstanceType, Region
+from mockdriver.cloud.disk_defaults import zones_in_use_first
 from mockdriver.cloud.store import Store
 from mockdriver.driver import disk_types
 from mockdriver.driver.disk_types import Choices
@@ -20,6 +21,7 @@ from mockdriver.scenario.provider_model import Provider, provider
 class RegionInfo:
     def __init__(self, cloud: Cloud, template: InstanceTemplate | None = None) -> None:
         self._cloud = cloud
+        self._template_zones = () if template is None else template.zones
         # A CO can know a node that joins at its first call before the cloud has its instance.
         self._template = template if template is not None and template.auto_join else None
 
@@ -57,9 +59,7 @@ class RegionInfo:
 
     def zones_in_use_first(self) -> list[str]:
         """Return all zones, starting with those that have an instance or a disk."""
-        with self._cloud.core as store:
-            names = [zone.name for zone in store.zones]
-            return sorted(names, key=lambda name: not store.zone_users(name))
+        return self._cloud.inspect(zones_in_use_first)
 
     def first_instance(self) -> Instance | None:
         with self._cloud.core as store:
@@ -67,8 +67,10 @@ class RegionInfo:
 
     def zone_of_first_instance(self) -> str | None:
         """Return the zone of the oldest instance, or else the first zone in which one can join."""
-        first = self.first_instance() or next(iter(self._cloud.inspect(self._future_nodes)), None)
-        return None if first is None else first.zone
+        if (first := self.first_instance()) is not None:
+            return first.zone
+        candidates = self._template_zones or (self.settings.default_zone,)
+        return next((zone for zone in candidates if zone in self.zones()), None)
 
     def _future_nodes(self, store: Store) -> list[Instance]:
         """Return a nameless instance for each zone in which a node can join at its first call."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from pydantic import Field
+
 from mockdriver.scenario.cloud_model import InstanceTypeModel, Slots
 from mockdriver.validation.models import Model
 
@@ -35,6 +37,8 @@ class InstanceRule(Model):
     """Whether network interfaces use no slots, even if they do on the provider's other types."""
     disk_types: tuple[str, ...] = ()
     """The disk types that can be attached. Each may use all of the slots. Default: all types."""
+    lower_limits: dict[str, BySize] = Field(default_factory=dict)
+    """The disk types that may use fewer slots, by the part of their name before the first `-`."""
 
     def matches(self, parts: Mapping[str, str]) -> bool:
         """Return whether the rule covers a name, given its `family`, `size` and `variant`."""
@@ -48,7 +52,10 @@ class InstanceRule(Model):
         type_ = InstanceTypeModel.model_construct(
             slots=slots,
             local_disks=_for_size(self.local_disks, size),
-            disk_types=dict.fromkeys(self.disk_types, slots),
+            disk_types={
+                name: _for_size(self.lower_limits.get(name.partition("-")[0], slots), size)
+                for name in self.disk_types
+            },
         )
         dedicated = {"network_interfaces_share_slots": False} if self.dedicated else {}
         return type_.model_copy(update=dedicated)

@@ -18,8 +18,8 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import add_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
+from mockdriver.scenario.locations import usable_zone_in_id, zone_in_id
 from mockdriver.scenario.plans import InstancePlan, plan_instance
-from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.report import Report
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Id
@@ -196,11 +196,8 @@ def plan_from_template(
 
 def _zone_in_path(cloud: Cloud, template: InstanceTemplate, node: str) -> str | None:
     """Return the zone of an ID such as `projects/p/zones/ZONE/instances/n`, if it is allowed."""
-    zone, region = node.partition("/zones/")[2].partition("/")[0], cloud.settings
-    is_open = not (template.zones or region.zones_are_fixed)
-    if zone in (template.zones or cloud.zones()) or (
-        is_open and provider(region.provider).is_further_zone(zone, region.region)
-    ):
+    zone = zone_in_id(node)
+    if zone in (template.zones or [usable_zone_in_id(cloud, node)]):
         return zone
     if zone:
         _log.warning("instance_template does not allow the zone in the node ID %s", quoted(node))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 from mockdriver.cloud import Cloud
 from mockdriver.cloud.resources import GENERIC_PROVIDER
@@ -19,6 +20,7 @@ from mockdriver.scenario.flags import NO_FLAGS, Flags, with_attach_limit
 from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.instance_types import lost_limit_warning
 from mockdriver.scenario.joining import AutoJoin, check_template
+from mockdriver.scenario.locations import located
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, plan_cloud
 from mockdriver.scenario.report import Report
@@ -65,7 +67,7 @@ def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | N
         with report.catching(("cloud",)):
             limited = with_attach_limit(model.cloud, flags.attach_limit)
             model = model.model_copy(update={"cloud": limited})
-    cloud = _build_checked(model.cloud, report)
+    cloud = _build_checked(_located_if_valid(model.cloud, report), report)
     if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
@@ -112,6 +114,19 @@ def _mount_option_names(text: str) -> list[str]:
     """Return the names in text such as `-o tls,port=1`. Patterns such as `x-*` are not names."""
     names = (word.partition("=")[0] for word in text.replace(",", " ").split())
     return [name for name in names if name not in ("", "-o") and not {*name} & {*'*?"'}]
+
+
+def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
+    """Apply the locations that names imply, unless the rest of the file contradicts them.
+
+    For example, an instance cannot move to the zone in its ID if its disk is in another zone. It
+    then stays in the default zone, and gets a warning.
+    """
+    if (candidate := located(model)) is not model:
+        with suppress(ScenarioErrors):
+            if _build_checked(candidate, Report(report.text, report.file, report.document)):
+                return candidate
+    return model
 
 
 def _build_checked(model: CloudModel, report: Report) -> Cloud | None:

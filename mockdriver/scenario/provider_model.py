@@ -13,6 +13,7 @@ from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
 from mockdriver.faults.targets import ERROR_NAMES, rpcs
 from mockdriver.scenario.capability_names import NAMES
 from mockdriver.scenario.cloud_model import (
+    MAX_SLOTS,
     ApiName,
     CloudModel,
     CloudSettingsModel,
@@ -60,6 +61,8 @@ class Provider(Model):
     """The default zones. `{region}` expands to the region's name."""
     zone_suffixes: str | None = None
     """A regular expression for what follows the region's name in a well-formed zone."""
+    region_names: str | None = None
+    """A regular expression for the name of a well-formed region."""
     id_formats: IdFormats = GENERIC_IDS
     max_volume_id_bytes: IdSizeLimit = MAX_CSI_BYTES
     """The default of `driver.max_volume_id_bytes`."""
@@ -117,6 +120,13 @@ class Provider(Model):
         suffix = zone.removeprefix(region)
         return not is_default and bool(re.fullmatch(self.zone_suffixes, suffix, re.ASCII))
 
+    def region_of(self, zone: str) -> str | None:
+        """Return the region of a well-formed zone, such as `eu-west-2` for `eu-west-2a`."""
+        if self.region_names is None:
+            return None
+        match = re.fullmatch(f"({self.region_names})(?:{self.zone_suffixes})", zone, re.ASCII)
+        return match[1] if match else None
+
     def name_parts(self, name: str) -> dict[str, str] | None:
         """Split the name of an instance type, or return None if it is not well formed."""
         match = self.instance_names and re.fullmatch(self.instance_names, name, re.ASCII)
@@ -140,7 +150,23 @@ class Provider(Model):
         base = self.cloud.instance_types.get(name)
         uses_rules = overrides is None if base is None else "slots" not in base.model_fields_set
         by_rule = self.type_by_rule(name) if uses_rules else None
+        if by_rule is not None and overrides is not None and "slots" in overrides.model_fields_set:
+            by_rule = by_rule.model_copy(
+                update={"disk_types": self.disk_limits(name, overrides.slots)}
+            )
         return _merged(self.slot_rules, by_rule, base, overrides)
+
+    def disk_limits(self, name: str, slots: int | None) -> dict[str, int]:
+        """Return the `disk_types` of a real instance type that is given another number of slots.
+
+        A disk type that may use all of the real slots may use the additional ones too.
+        """
+        real = self.type_by_rule(name) or InstanceTypeModel()
+        available = MAX_SLOTS if slots is None else slots
+        return {
+            disk_type: max(limit, available) if limit == real.slots else limit
+            for disk_type, limit in real.disk_types.items()
+        }
 
     def disk_type(self, name: str, overrides: DiskTypeModel | None = None) -> DiskTypeModel:
         return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), overrides)

@@ -13,6 +13,7 @@ topology_keys:
 zones: ["{region}-h", "{region}-i", "{region}-j"]
 # Both cn-hangzhou-a and ap-southeast-1a.
 zone_suffixes: '-?[a-z]'
+region_names: 'cn-[a-z]+?(?=-)|[a-z]{2}-[a-z]+-\d'
 # The ID lengths are those in the test data of pkg/cloud/metadata.
 id_formats:
   instance: "i-{serial:0>20}"

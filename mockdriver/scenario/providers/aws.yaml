@@ -11,6 +11,7 @@ topology_keys:
 zones: ["{region}a", "{region}b", "{region}c"]
 # Availability Zones, Local Zones (us-east-1-bos-1a) and Wavelength Zones, from memory.
 zone_suffixes: '[a-z]|-[a-z]{3}-\d[a-z]|-wl\d-[a-z]{3}\d?-wlz-\d'
+region_names: '[a-z]{2}(-[a-z]{3,})+-\d'
 # The ID lengths are from memory.
 id_formats:
   instance: "i-{serial:0>17}"

@@ -9,6 +9,7 @@ topology_keys:
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-1", "{region}-2", "{region}-3"]
 zone_suffixes: '-[1-9]'
+region_names: '[a-z]*(north|south|east|west|central)[a-z]*\d?'
 # ManagedDiskPath in pkg/azureconstants, with a resource group of up to 90 characters and a disk
 # name of up to 80 (both from memory), is at most 272 bytes.
 max_volume_id_bytes: 512

@@ -6,6 +6,7 @@ topology_keys: {zone: topology.gke.io/zone}
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-a", "{region}-b", "{region}-c"]
 zone_suffixes: '-[a-z]'
+region_names: '[a-z]+-(north|south|east|west|central)+\d+'
 # The ID formats are in pkg/common/utils.go. A project of 30 characters and a disk name of 63 (the
 # limits are from memory) exceed 128 bytes.
 max_volume_id_bytes: 256
@@ -133,10 +134,15 @@ instance_rules:
   - {family: 'a4|g4|h4d|m4|ct6e|tpu7x', variant: *sized, slots: 127, disk_types: *hyperdisk}
   # Generation 3, which takes both kinds except pd-standard.
   - {family: c3, variant: '.*-metal', slots: 15, disk_types: *hyperdisk}
-  - family: 'a3|c3d?|h3|z3'
+  # The Hyperdisk limits are from the driver's commit e9f4c486. Since a9acfff7, it reports 127 again.
+  - family: 'c3d?'
     variant: *sized
     slots: 127
-    disk_types: [pd-balanced, pd-ssd, pd-extreme, hyperdisk-balanced, hyperdisk-balanced-high-availability, hyperdisk-extreme, hyperdisk-ml, hyperdisk-throughput]
+    lower_limits: {hyperdisk: {8: 15, 16: 31}}
+    disk_types: &both [pd-balanced, pd-ssd, pd-extreme, hyperdisk-balanced, hyperdisk-balanced-high-availability, hyperdisk-extreme, hyperdisk-ml, hyperdisk-throughput]
+  - {family: a3, variant: ultragpu-8g, slots: 127, disk_types: *both}
+  - {family: 'a3|z3', variant: *sized, slots: 127, disk_types: *both, lower_limits: {hyperdisk: 31}}
+  - {family: h3, variant: *sized, slots: 127, disk_types: *both, lower_limits: {hyperdisk: 7}}
   # Generations 1 and 2. N1 custom types have no family in their name.
   - {family: 'n1|e2|c2d?|t2a', variant: *sized, slots: 127, disk_types: *pd}
   - {family: e2, variant: 'custom-(micro|small|medium)-\d+', slots: 127, disk_types: *pd}
