@@ -187,6 +187,8 @@ def _play_scenario(
     keep_state: bool,
     strict: bool,
 ) -> None:
+    for notice in loaded.notices:
+        click.echo(f"notice: {notice}", err=True)
     if not loaded.story:
         report.add_skipped(loaded.file, _NO_STORY, loaded.warnings)
     try:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from math import ceil
 from operator import attrgetter
@@ -19,6 +19,7 @@ from mockdriver.cloud import (
     Instance,
     InstanceState,
     InstanceType,
+    Region,
     Zone,
     slots,
 )
@@ -32,6 +33,7 @@ from mockdriver.control.paging import build_page
 from mockdriver.control.updates import InterfaceCount, apply_changes, scenario_fields
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.region_info import RegionInfo
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import DriverError
 from mockdriver.scenario import instance_types
@@ -54,8 +56,10 @@ from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.locations import usable_zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.resource_warnings import ResourceWarnings
+from mockdriver.scenario.unused_settings import unreachable_zone_notice
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import InvalidInput
+from mockdriver.validation.errors import InvalidInput, Notice
 from mockdriver.validation.field_types import Id, Tags, format_wait
 from mockdriver.validation.models import validate
 
@@ -153,13 +157,28 @@ class CloudService:
                 current, CloudSettingsModel, changes, merge_maps=request.merge_maps
             )
         )
-        return pb.CloudSettings(**data(settings, CloudSettingsModel))
+        return self._checked(settings, changes)
 
     # --------------------------------------------------------------- converting records to messages
 
     def _describe(self, find: Callable[[Store], object]) -> Any:
         """Look up a record and convert it to a message, with its current related resources."""
         return self._state.cloud.inspect(lambda store: self._message(store, find(store)))
+
+    def _checked(self, record: object, changed: Collection[str] | None = None) -> Any:
+        """Describe a new record with its warnings, or a record with those of its `changed` keys."""
+        if isinstance(record, Region):
+            response = pb.CloudSettings(**data(record, CloudSettingsModel))
+        else:
+            response = self._describe(lambda _: record)
+        driver = self._state.loaded.driver
+        messages = self._state.cloud.inspect(
+            lambda store: list(ResourceWarnings(store, driver).of(record))
+        )
+        for key, text in messages:
+            if changed is None or (key in changed and key != "id"):
+                _with_warning(response, text, key)
+        return response
 
     def _message(self, store: Store, record: object) -> Any:
         match record:
@@ -218,9 +237,14 @@ class CloudService:
         zone = self._operator.add_zone(validate(Id, request.name, "name"))
         return self._describe(lambda _: zone)
 
-    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> None:
+    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> Any:
         required(request, "name")
         self._operator.remove_zone(request.name, force=request.force)
+        response = pb.RemoveZoneResponse()
+        if RegionInfo(self._state.cloud).new_zones([request.name]):
+            text = "CreateVolume adds this zone again on request, unless the scenario lists zones"
+            _with_warning(response, Notice(text), "name")
+        return response
 
     ListInstanceTypes = _list(pb.ListInstanceTypesResponse)
 
@@ -253,8 +277,12 @@ class CloudService:
         model = provider(provider_name).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
-        warning = instance_types.lost_limit_warning(provider_name, name, declared)
-        return _with_warning(self._describe(lambda _: type_), warning)
+        response = self._checked(type_)
+        for key, text in self._state.cloud.inspect(
+            lambda store: list(instance_types.definition_warnings(store, name, declared))
+        ):
+            _with_warning(response, text, key)
+        return response
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
@@ -270,7 +298,7 @@ class CloudService:
             return new
 
         type_ = self._operator.change_type(request.name, update, new_type=new_type)
-        return _with_warning(self._describe(lambda _: type_), "" if "slots" in changes else warning)
+        return _with_warning(self._checked(type_, changes), "" if "slots" in changes else warning)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -285,8 +313,15 @@ class CloudService:
         required(request, "name")
         model = validate(DiskTypeModel, scenario_fields(request, "name"))
         type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
-        self._operator.add_disk_type(type_, replaces=self._provider_disk_type(type_.name))
-        return self._describe(lambda _: type_)
+        real = self._provider_disk_type(type_.name)
+        self._operator.add_disk_type(type_, replaces=real)
+        response = self._checked(type_)
+        if real is not None and real.replicas > 1 and not request.HasField("replicas"):
+            text = (
+                f"defaults to 1, but the replaced type had {real.replicas}; ChangeDiskType keeps it"
+            )
+            _with_warning(response, Notice(text), "replicas")
+        return response
 
     def _provider_disk_type(self, name: str) -> DiskType | None:
         """Return the provider's definition of a disk type, or None if it has none.
@@ -308,7 +343,7 @@ class CloudService:
                 current, DiskTypeModel, changes, merge_maps=request.merge_maps
             ),
         )
-        return self._describe(lambda _: type_)
+        return self._checked(type_, changes)
 
     def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -334,7 +369,7 @@ class CloudService:
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, warning = self._resolve(plan.instance.type)
         instance = add_instance(cloud, plan, new_type=new_type, force=request.force)
-        return _with_warning(self._describe(lambda _: instance), warning)
+        return _with_warning(self._checked(instance), warning)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
@@ -355,7 +390,7 @@ class CloudService:
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return _with_warning(self._describe(lambda _: instance), warning)
+        return _with_warning(self._checked(instance, changes), warning)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -448,7 +483,12 @@ class CloudService:
         if not request.no_replica_zones:
             disk = self._state.cloud.inspect(lambda store: with_replicas(store, disk))
         self._operator.add_disk(disk, check_room=not request.force)
-        return self._describe(lambda _: disk)
+        response = self._checked(disk)
+        if model.zone is None and self._state.cloud.inspect(
+            lambda store: _is_unreachable(store, disk)
+        ):
+            _with_warning(response, unreachable_zone_notice(disk.zone), "zone")
+        return response
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
@@ -473,7 +513,7 @@ class CloudService:
             return with_replicas(self._state.cloud.core.store, disk)
 
         disk = self._operator.change_disk(request.id, update, force=request.force)
-        return self._describe(lambda _: disk)
+        return self._checked(disk, changes)
 
     def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: CallContext) -> None:
         required(request, "id")
@@ -495,7 +535,7 @@ class CloudService:
         except DriverError:
             self._operator.remove_snapshot(snapshot.id, force=True)
             raise
-        return self._describe(lambda _: snapshot)
+        return self._checked(snapshot)
 
     def RemoveDiskSnapshot(
         self, request: pb.RemoveDiskSnapshotRequest, caller: CallContext
@@ -584,11 +624,16 @@ class CloudService:
     def SetQuota(self, request: pb.SetQuotaRequest, caller: CallContext) -> pb.Api:
         required(request, "api")
         name = validate(ApiName, request.api, "api")
-        model = validate(QuotaModel, to_dict(request.quota), "quota")
+        fields = to_dict(request.quota)
+        model = validate(QuotaModel, fields, "quota")
+        previous = data_without_defaults(self._state.cloud.api.quota(name), QuotaModel)
         self._state.cloud.api.set_quota(name, model.quota())
         response = next(api for api in self._apis() if api.name == name)
         for key, text in model.ignored_keys(name):
-            _with_warning(response, f"quota.{key}: {text}")
+            _with_warning(response, text, f"quota.{key}")
+        if fields and (removed := [key for key in previous if key not in fields]):
+            text = f"SetQuota replaces all settings of {name}, so it removed {', '.join(removed)}"
+            _with_warning(response, Notice(text), "quota")
         return response
 
     def _apis(self) -> Iterator[pb.Api]:
@@ -596,6 +641,10 @@ class CloudService:
         for meter in api.meters():
             quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
             yield message(pb.Api, meter, quota=quota)
+
+
+def _is_unreachable(store: Store, disk: Disk) -> bool:
+    return len(store.instances) > 0 and all(item.zone not in disk.zones for item in store.instances)
 
 
 def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
@@ -609,10 +658,15 @@ def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     return format_wait(item.pending.remaining(store.now_seconds))
 
 
-def _with_warning(response: Any, warning: str) -> Any:
-    if warning:
-        logging.getLogger("mockdriver").warning("%s", warning)
-        response.warnings.append(warning)
+def _with_warning(response: Any, warning: str, key: str = "") -> Any:
+    """Log a warning or a Notice about a key, and add it to a response. "" adds nothing."""
+    text = f"{key}: {warning}" if key else warning
+    if isinstance(warning, Notice):
+        logging.getLogger("mockdriver").warning("notice: %s", text)
+        response.notices.append(text)
+    elif warning:
+        logging.getLogger("mockdriver").warning("%s", text)
+        response.warnings.append(text)
     return response
 
 

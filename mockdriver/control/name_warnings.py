@@ -16,10 +16,12 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.messages import selectors, to_dict
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.driver import new_volumes, snapshots
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import has_node
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.faults.unmatchable import unmatchable
+from mockdriver.faults.unused_keys import unused_keys
 from mockdriver.journal import Entry
 from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
@@ -55,6 +57,8 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
         response.warnings.extend(state.awaited_nodes.copy())
     if rpc == "CheckFaults" and request.forget:
         state.awaited_nodes.clear()
+    if rpc in ("CreateFault", "UpdateFault"):
+        _add_fault_messages(request.fault, response, state)
     for path, problem in _problems(rpc, request, state):
         where = format_path(path)
         warning = f"{where}: {problem}"
@@ -69,6 +73,20 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
         response.warnings.append(warning)
         if rpc in _LOGGED_RPCS:
             _log.warning("%s: %s", rpc, warning)
+
+
+def _add_fault_messages(requested: Any, response: Any, state: ServerState) -> None:
+    if to_dict(requested).get("times") == 0:
+        response.notices.append(
+            "fault.times: 0 means no limit; to turn a fault off, set enabled to false"
+        )
+    earlier: list[FaultModel] = []
+    for item in state.faults.snapshot().faults if requested.calls or requested.seed else ():
+        if item.name == response.name:
+            problems = unused_keys(item.fault, earlier)
+            response.warnings.extend(f"fault.{key}: {text}" for key, text in problems)
+        elif not item.acted:  # A fault that has fired may be used up.
+            earlier.append(item.fault)
 
 
 def drop_joined_nodes(state: ServerState) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.state.server_state import ServerState
+from mockdriver.validation.errors import TakesEffect, UnknownName
 
 
 def starting_warnings(state: ServerState) -> tuple[list[str], list[str]]:
@@ -10,6 +11,15 @@ def starting_warnings(state: ServerState) -> tuple[list[str], list[str]]:
 
     A notice is about a setting that takes effect as written, which a test may want.
     """
-    # A fixture does not play the story.
-    warnings = [str(item) for item in state.loaded.warnings if not item.path.startswith("story")]
-    return warnings, list(state.driver.config.capabilities.broken_invariants())
+    warnings: list[str] = []
+    notices = [
+        *map(str, state.loaded.notices),
+        *state.driver.config.capabilities.broken_invariants(),
+    ]
+    for item in state.loaded.warnings:
+        if item.path.startswith("story"):  # A fixture does not play the story.
+            continue
+        # An UnknownName is a fault's node, which the test may still add.
+        is_notice = isinstance(item.text, TakesEffect | UnknownName)
+        (notices if is_notice else warnings).append(str(item))
+    return warnings, notices

@@ -122,8 +122,11 @@ def check_mutable(
         if key.startswith(KUBERNETES_PREFIX):
             continue
         match = _find(key, mutable, ignore_case=rules.mutable_ignores_case)
-        if (match is None) if listed is None else (key not in listed):
-            raise _unknown_key("mutable_parameters", key, mutable if listed is None else listed)
+        supported = mutable if listed is None else listed
+        if key not in supported and not _find(
+            key, supported, ignore_case=rules.mutable_ignores_case
+        ):
+            raise _unknown_key("mutable_parameters", key, supported)
         if match is not None:
             _check_value(f"mutable_parameters[{key}]", value, mutable[match])
     if strict:

@@ -49,6 +49,8 @@ def run(session: StorySession, step: Step) -> Outcome:
         # The reader has checked a fault, and its unknown names are reported if it never fires.
         if verb not in _FAULT_VERBS:
             warnings += _server_warnings(session, step, response)
+        else:  # Only the server knows the earlier faults, which can shift the positions in `calls`.
+            warnings += [text for text in response.warnings if text.startswith("fault.calls:")]
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
             outcome = _with_result(outcome, "count_calls", count)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -14,7 +15,7 @@ from mockdriver.scenario.cloud_model import InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.errors import UnknownName, unknown_name_error
+from mockdriver.validation.errors import Notice, TakesEffect, UnknownName, unknown_name_error
 
 
 class Resolved(NamedTuple):
@@ -44,9 +45,33 @@ def resolve(store: Store, name: str | None) -> Resolved:
     slots = profile.default_slots
     return Resolved(
         record(InstanceType, profile.slot_rules, name=name, slots=slots),
-        f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the real "
-        f"driver's default of {slots} slots; {_how_to_define(name, slots)}",
+        TakesEffect(
+            f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the "
+            f"real driver's default of {slots} slots; {_how_to_define(name, slots)}"
+        ),
     )
+
+
+def definition_warnings(
+    store: Store, name: str, declared: InstanceTypeModel
+) -> Iterator[tuple[str, str]]:
+    """Yield the ways in which a definition misses the real type, each with its key or ""."""
+    profile, key = provider(store.region.provider), "network_interfaces_share_slots"
+    if text := lost_limit_warning(store.region.provider, name, declared):
+        yield "", text
+    elif key not in declared.model_fields_set:
+        real, defined = profile.instance_type(name), profile.instance_type(name, declared)
+        if defined.network_interfaces_share_slots and not real.network_interfaces_share_slots:
+            yield (
+                key,
+                Notice("defaults to true in a type that you define, but the real type has false"),
+            )
+    if (
+        profile.instance_names
+        and not store.type_users(name)
+        and (usual := usual_spelling(store, name))
+    ):
+        yield "", f"this defines a new type, and does not change {quoted(usual)}"
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:

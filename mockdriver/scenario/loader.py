@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from mockdriver.cloud import Cloud
-from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.faults.unmatchable import unmatchable
+from mockdriver.faults.unused_keys import unused_keys
 from mockdriver.message_text import quoted
 from mockdriver.scenario.build import build_from_plan
 from mockdriver.scenario.cloud_model import CloudModel
@@ -18,13 +18,13 @@ from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.flags import NO_FLAGS, Flags, with_attach_limit
 from mockdriver.scenario.garbage import collector_paused
-from mockdriver.scenario.instance_types import lost_limit_warning
 from mockdriver.scenario.joining import AutoJoin, check_template
 from mockdriver.scenario.locations import located
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
-from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, plan_cloud
+from mockdriver.scenario.plans import CloudPlan, plan_cloud
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
+from mockdriver.scenario.unused_settings import untyped_instances, unused_settings
 from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
 
 
@@ -49,12 +49,16 @@ def read_source(file_or_name: str) -> tuple[str, str]:
     return read_text(path, name), name
 
 
-def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | None:
+def read_scenario(
+    report: Report, flags: Flags = NO_FLAGS, *, lint: bool = False
+) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
     The phases run from the cheapest to the most expensive: keys and values, faults, the size of the
     cloud, and building the cloud. The later phases run only if all keys and values are valid.
     As always, the report raises ScenarioErrors once it is full.
+
+    `lint` adds the notices that would be too noisy in every test that uses the scenario.
     """
     if not report.document.data:  # This is more likely a failed template than a scenario.
         report.add(("scenario",), "this key is required if the file has no other")
@@ -67,14 +71,18 @@ def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | N
         with report.catching(("cloud",)):
             limited = with_attach_limit(model.cloud, flags.attach_limit)
             model = model.model_copy(update={"cloud": limited})
-    cloud = _build_checked(_located_if_valid(model.cloud, report), report)
-    if cloud is None:
+    built = _build_checked(_located_if_valid(model.cloud, report), report)
+    if built is None:
         return None
+    plan, cloud = built
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     joining = AutoJoin(cloud, model.cloud.instance_template)
     report.may_join, report.join_hint = joining.may_join, joining.hint
     name_warnings(report, model.driver, cloud)
-    _warn_about_surprises(report, model)
+    for path, text in unused_settings(model, plan, cloud.core.store, flags):
+        report.warn(path, text)
+    for path, text in untyped_instances(model.cloud) if lint else ():
+        report.warn(path, text)
     return LoadedScenario(
         file=report.file,
         text=report.text,
@@ -86,34 +94,9 @@ def read_scenario(report: Report, flags: Flags = NO_FLAGS) -> LoadedScenario | N
         faults=model.faults,
         warnings=report.warnings(),
         instance_template=model.cloud.instance_template,
-        notices=tuple(report.notices),
+        notices=report.notices(),
         flags=flags,
     )
-
-
-def _warn_about_surprises(report: Report, model: ScenarioModel) -> None:
-    """Warn about valid settings that probably do not do what their author expects."""
-    cloud = model.cloud
-    if model.driver.provider_capabilities and cloud.provider == GENERIC_PROVIDER:
-        report.warn(("driver", "provider_capabilities"), "has no effect without cloud.provider")
-    for index, option in enumerate(model.driver.ignored_mount_options):
-        if (names := _mount_option_names(option)) != [option]:
-            text = f"{quoted(option)} is not the name of a mount option, so nothing is ignored"
-            hint = f"; write [{', '.join(map(quoted, names))}]" if names else ""
-            report.warn(("driver", "ignored_mount_options", index), text + hint)
-    for name, type_ in cloud.instance_types.items():
-        if text := lost_limit_warning(cloud.provider, name, type_):
-            report.warn(("cloud", "instance_types", name), text)
-    for index, instance in enumerate(cloud.instances):
-        if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
-            text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
-            report.warn(("cloud", "instances", index, "id"), text)
-
-
-def _mount_option_names(text: str) -> list[str]:
-    """Return the names in text such as `-o tls,port=1`. Patterns such as `x-*` are not names."""
-    names = (word.partition("=")[0] for word in text.replace(",", " ").split())
-    return [name for name in names if name not in ("", "-o") and not {*name} & {*'*?"'}]
 
 
 def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
@@ -129,8 +112,8 @@ def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
     return model
 
 
-def _build_checked(model: CloudModel, report: Report) -> Cloud | None:
-    """Return the cloud, or None if the report has errors."""
+def _build_checked(model: CloudModel, report: Report) -> tuple[CloudPlan, Cloud] | None:
+    """Return the cloud and its plan, or None if the report has errors."""
     try:
         plan = plan_cloud(model)
     except InvalidInput as error:
@@ -142,7 +125,7 @@ def _build_checked(model: CloudModel, report: Report) -> Cloud | None:
     cloud = build_from_plan(plan, report)
     if not report.errors and plan.model.instance_template is not None:
         check_template(plan.model.instance_template, cloud, report)
-    return None if report.errors else cloud
+    return None if report.errors else (plan, cloud)
 
 
 def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
@@ -154,6 +137,8 @@ def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
             for warning in () if problems[key] else unmatchable(fault):
                 report.warn(("faults", index, *warning.path), warning.text)
         report.add_all(("faults", index), problems[key])
+        for name, text in () if report.errors else unused_keys(fault, faults[:index]):
+            report.warn(("faults", index, name), text)
         report.node_references += node_references(fault, "faults", index)
         if fault.name is not None and fault.name in names:
             text = f"another fault is already named {quoted(fault.name)}"

@@ -48,7 +48,7 @@ def located(cloud: CloudModel) -> CloudModel:
 
 def _with_zone_of_id(resource: _Resource, cloud: CloudModel, known: Collection[str]) -> _Resource:
     zone = zone_in_id(resource.id or "")
-    if not zone or resource.zone or getattr(resource, "zones", ()):
+    if not zone or resource.zone or getattr(resource, "zones", None):
         return resource
     if zone in known or provider(cloud.provider).region_of(zone):
         return resource.model_copy(update={"zone": zone})

@@ -14,6 +14,7 @@ from mockdriver.validation.errors import (
     MAX_ERRORS,
     Diagnostic,
     InvalidInput,
+    Notice,
     Path,
     Problem,
     ScenarioErrors,
@@ -42,12 +43,12 @@ class Report:
         self.file = printable(file)
         self.document = read_document(text, file) if document is None else document
         self.errors: list[Diagnostic] = []
-        self.notices: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.may_join: Callable[[str], bool] = lambda _: False
         self.join_hint = ""
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
+        self._notices: dict[tuple[Path, str], None] = {}
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""
@@ -76,13 +77,13 @@ class Report:
             return None
 
     def warn(self, path: Path, text: str) -> None:
-        if len(self._warnings) < MAX_ERRORS:
-            self._warnings[path, text] = None
+        """Add a warning, or a notice if the text is a Notice."""
+        messages = self._notices if isinstance(text, Notice) else self._warnings
+        if len(messages) < MAX_ERRORS:
+            messages[path, text] = None
 
-    def notice(self, path: Path, text: str) -> None:
-        """Point out documented behavior that is easy to miss. This never fails a strict test."""
-        if len(self.notices) < MAX_ERRORS:
-            self.notices.append(self.located(path, text))
+    def notices(self) -> tuple[Diagnostic, ...]:
+        return tuple(self.located(path, text) for path, text in self._notices)
 
     def warnings(self) -> tuple[Diagnostic, ...]:
         unknown = islice(self._unknown_nodes(), MAX_ERRORS)

@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 
+from mockdriver.cloud.store import Store
 from mockdriver.endpoint import DEFAULT_ENDPOINT, EndpointError, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
 from mockdriver.state.evidence import keep_evidence_in_directory
@@ -42,6 +43,14 @@ class Storage:
         resumes = self._persister is not None and not self._persister.is_new
         if resumes:
             _log.info("using %s instead of the cloud of scenario %s", path, state.loaded.name)
+            if keys := state.cloud.inspect(
+                lambda store: _overridden(state.loaded.start.store, store)
+            ):
+                _log.warning(
+                    "notice: %s overrides %s; --reset-state applies the scenario",
+                    path,
+                    ", ".join(keys),
+                )
         if isinstance(contents, OwnedVolumes):
             self._claim = VolumeClaim(
                 contents,
@@ -72,6 +81,20 @@ class Storage:
             keep_evidence_in_directory(self._state, self._evidence_dir)
         for warning in self._warnings:
             _log.warning("%s", warning)
+
+
+def _overridden(declared: Store, stored: Store) -> list[str]:
+    """Return the parts of a scenario's cloud that a state file has other values for.
+
+    Disks and attachments are not compared, because the CO changes them all the time.
+    """
+    parts = [] if declared.region == stored.region else ["the cloud's settings"]
+    keys = {"zones": "name", "instance_types": "name", "disk_types": "name", "instances": "id"}
+    for name, key in keys.items():
+        table = getattr(stored, name)
+        if any(table.get(getattr(item, key)) != item for item in getattr(declared, name)):
+            parts.append(f"cloud.{name}")
+    return parts
 
 
 def _missing_data(config: ServerConfig, state: ServerState) -> list[str]:

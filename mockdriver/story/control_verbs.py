@@ -189,5 +189,5 @@ def _argument_json(verb: str, form: Form, argument: str, value: object) -> dict[
     if name in _DURATION_FIELDS:
         data = {name: validate(_Duration, value)}
     else:
-        data = {name: field_json(field.containing_type.fields_by_name[name], value)}
+        data = {name: field_json(fields[name][1], value)}
     return {parent: data} if parent else data

@@ -33,7 +33,7 @@ def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:
 def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableScenario:
     """Load a scenario from text, without steps if `story` is false. Raises ScenarioErrors."""
     report = Report(text, file)
-    scenario = read_scenario(report)
+    scenario = read_scenario(report, lint=True)
     store = scenario.start.store if scenario else None
     steps = StoryReader(report, store).steps() if story else ()
     if scenario is None or report.errors:

@@ -16,6 +16,7 @@ from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.faults.unmatchable import unmatchable
+from mockdriver.faults.unused_keys import unused_keys
 from mockdriver.journal.filters import CallFilter
 from mockdriver.message_text import quoted
 from mockdriver.scenario import instance_types
@@ -237,6 +238,8 @@ class StoryReader:
             self._report.warn(path, ignored("hold", fault.hold))
         fault = fault.model_copy(update={"hold": barrier})
         self._report.add_all(path, compile_fault(fault)[1])
+        for key, text in unused_keys(fault):
+            self._report.warn((*path, key), text)
         message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")
         return Request("create_fault", message)
 

@@ -57,6 +57,18 @@ class UnknownName:
         return "; ".join(filter(None, (self.text, choices, self.hint)))
 
 
+class Notice(str):
+    """A message about documented behavior that is easy to miss. It never fails a strict test."""
+
+    __slots__ = ()
+
+
+class TakesEffect(str):
+    """A warning about an unusual setting that works as written, so a test may start with it."""
+
+    __slots__ = ()
+
+
 Problem = tuple[Path, str | UnknownName]
 """A location and its error message."""
 

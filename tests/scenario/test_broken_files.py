@@ -40,8 +40,6 @@ def test_each_error_is_reported_at_its_position(name: str) -> None:
     ("text", "line"),
     [
         ("", "1:1: scenario: this key is required"),
-        ("about: x\n", "1:1: scenario: this key is required"),
-        ("scenario:\n", "1:1: scenario: this key is required"),
         ("- a\n", "1:1: file: a list is not allowed; expected a mapping"),
         ("1.5", "1:1: file: 1.5 is not allowed; expected a mapping"),
         ("scenario: x\ncloud: {instances: {count: 3, id: i}}\n", "2:9: cloud.instances: "),

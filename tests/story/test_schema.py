@@ -44,7 +44,7 @@ def test_schema_is_valid_and_declares_its_dialect() -> None:
     assert SCHEMA["$schema"] == DIALECT == "https://json-schema.org/draft/2020-12/schema"
     Draft202012Validator.check_schema(SCHEMA)
     assert SCHEMA["title"] == "mockdriver scenario"
-    assert SCHEMA["required"] == ["scenario"]
+    assert "required" not in SCHEMA
     assert json.loads(json.dumps(SCHEMA)) == SCHEMA
 
 
@@ -78,7 +78,6 @@ def test_the_shipped_scenarios_follow_the_schema() -> None:
 @pytest.mark.parametrize(
     "text",
     [
-        "about: x",
         "scenario: x\nstories: []",
         "scenario: x\ndriver: {name: -a}",
         "scenario: x\ndriver: {capabilities: {node: {NODE_INFO: true}}}",

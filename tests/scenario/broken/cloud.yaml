@@ -20,10 +20,10 @@ cloud:
     - {id: "", attached: [a, a, 3, "b\n"]}
 #> 8: cloud.instances[1].id: "" is not allowed; expected a non-empty string without control characters
 #> 36: cloud.instances[1].attached[3]: "b\n" is not allowed; expected a non-empty string without control characters
-    - {ip: a, published: x, network_interfaces: 1.5}
+    - {ip: a, published: x y, network_interfaces: 1.5}
 #> 8: cloud.instances[2].ip: unknown key; expected one of: id, type, zone, network_interfaces, boot_disk, attached, published, health, state, topology, count, count_from, zones
-#> 15: cloud.instances[2].published: "x" is not allowed; expected a count or a list of IDs
-#> 29: cloud.instances[2].network_interfaces: 1.5 is not allowed; expected an integer
+#> 15: cloud.instances[2].published: "x y" is not allowed; expected a count or a list of IDs
+#> 31: cloud.instances[2].network_interfaces: 1.5 is not allowed; expected an integer
     - {count: 0, count_from: 3}
 #> 8: cloud.instances[3].count: 0 is not allowed; expected at least 1
     - {count: 3, id: i}
@@ -68,6 +68,5 @@ cloud:
   snapshots:
     - {id: snap-1, disk: vol-1, created: 2026-13-01T00:00:00Z, zones: z}
 #> 33: cloud.snapshots[0].created: "2026-13-01T00:00:00Z" is not allowed; expected a time such as 2026-01-31T12:00:00Z
-#> 64: cloud.snapshots[0].zones: "z" is not allowed; expected a list
     - {id: snap-2}
 #> 7: cloud.snapshots[1]: a snapshot requires disk, size_gib or size_bytes

@@ -10,8 +10,8 @@ driver:
 #> 3: driver.error_mapping: unknown error mapping "specs", did you mean "spec"?
   topology_keys: {zone: a, region: a}
 #> 3: driver.topology_keys: zone and region must use different keys
-  mutable_parameters: iops
-#> 3: driver.mutable_parameters: "iops" is not allowed; expected a list
+  mutable_parameters: iops, throughput
+#> 3: driver.mutable_parameters: "iops, throughput" is not allowed; expected a list
   capabilities:
     controller: {GET_NODE_INF: true}
 #> 18: driver.capabilities.controller.GET_NODE_INF: unknown capability "GET_NODE_INF", did you mean "GET_NODE_INFO"?

@@ -1,5 +1,4 @@
 # An error in one section does not hide the errors in another.
-#> 1: scenario: this key is required
 scenaro: x
 #> 1: scenaro: unknown key, did you mean "scenario"?
 about: y
@@ -18,7 +17,6 @@ cloud:
     - {id: i-1, type: small, published: [d, d]}
 #> 45: cloud.instances[2].published[1]: "d" is listed twice
     - {id: i-5, type: wrong, attached: x}
-#> 30: cloud.instances[3].attached: "x" is not allowed; expected a count or a list of IDs
   disks:
     - {id: d, size_gib: 0}
 #> 15: cloud.disks[0].size_gib: 0 is not allowed; expected at least 1

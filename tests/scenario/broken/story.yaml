@@ -74,7 +74,7 @@ story:
   - add_instance: {id: i-b, type: smal, zone: y, image: debian}
 #> 29: story[31].add_instance.type: unknown instance type "smal", did you mean "small"?
 #> 41: story[31].add_instance.zone: unknown zone "y"; expected one of: z
-#> 50: story[31].add_instance.image: unknown argument "image"; expected one of: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published, force, health, state, topology, no_topology
+#> 50: story[31].add_instance.image: unknown argument "image"; expected one of: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published, force, health, state, topology, no_topology, attached_count, published_count, no_health, merge_maps
   - register: {node: i-b}
   - add_disk: {id: d, tags: [a], size_gib: big}
 #> 23: story[33].add_disk.tags: a list is not allowed; expected a mapping

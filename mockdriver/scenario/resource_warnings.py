@@ -1,0 +1,144 @@
+"""Finds the settings of one resource that have no effect.
+
+The checks read the cloud's records, so a scenario and the control API get the same messages.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+
+from mockdriver.cloud import Disk, DiskSnapshot, DiskType, Instance, InstanceType, Region
+from mockdriver.cloud.disk_defaults import replicas_of
+from mockdriver.cloud.store import Store
+from mockdriver.message_text import quoted
+from mockdriver.scenario.cloud_model import InstanceTemplate
+from mockdriver.scenario.driver_model import DriverModel, is_topology_value
+from mockdriver.scenario.locations import zone_in_id
+from mockdriver.scenario.provider_model import provider
+from mockdriver.validation.errors import Notice, unknown_name
+
+Messages = Iterator[tuple[str, str]]
+"""Pairs of a key and its warning or Notice."""
+
+_PLACEHOLDER = re.compile(r"\{(n|node|id|index|zone|region)\}", re.IGNORECASE)
+
+
+class ResourceWarnings:
+    def __init__(self, store: Store, driver: DriverModel) -> None:
+        self._store = store
+        self._provider = provider(store.region.provider)
+        self._instance_key = driver.topology_keys and driver.topology_keys.instance
+        keys = driver.topology_keys or self._provider.topology_keys
+        self._zone_keys = (
+            [keys.zone, *keys.zone_aliases] if keys else [f"topology.{driver.name}/zone"]
+        )
+        self._region_key = keys.region if keys else f"topology.{driver.name}/region"
+
+    def of(self, resource: object) -> Messages:
+        """Check a record of the store, or an instance template."""
+        match resource:
+            case Region():
+                yield from self._settings(resource)
+            case InstanceType():
+                yield from self._instance_type(resource)
+            case DiskType():
+                yield from self._topology(resource.topology)
+            case Instance():
+                yield from self._instance(resource)
+            case InstanceTemplate():
+                yield from self.zones("zones", resource.zones)
+                yield from self._topology(resource.topology, *resource.zones)
+            case Disk():
+                yield from self._disk(resource)
+            case DiskSnapshot():
+                yield from self._snapshot(resource)
+
+    def _settings(self, region: Region) -> Messages:
+        transitions = region.transitions
+        takes_time = transitions.attach.begin(0.0) or transitions.detach.begin(0.0)
+        if region.one_operation_per_instance and not takes_time:
+            text = "has no effect until transitions make an attach or detach take time"
+            yield "one_operation_per_instance", Notice(f"{text}; a delay in api does not count")
+        if (
+            region.disk_type_parameter != Region().disk_type_parameter
+            and not self._store.disk_types
+        ):
+            yield "disk_type_parameter", Notice("has no effect without disk_types")
+
+    def _instance_type(self, type_: InstanceType) -> Messages:
+        yield from self._topology(type_.topology)
+        if type_.slots is None and self._provider.type_by_rule(type_.name) is None:
+            for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
+                if getattr(type_, key) > getattr(self._provider.slot_rules, key):
+                    yield key, "has no effect without slots"
+
+    def _instance(self, instance: Instance) -> Messages:
+        yield from self._location(instance)
+        yield from self._topology(instance.topology, instance.zone)
+        type_, key = self._store.type_of(instance), self._instance_key
+        is_overridden = key in instance.topology or key in type_.topology
+        if key and not is_overridden and not is_topology_value(instance.id):
+            text = f"{quoted(instance.id)} is not a valid topology value, so the node omits"
+            yield "id", f"{text} {quoted(key)} (driver.topology_keys.instance)"
+        for name, limit in type_.disk_types.items():
+            if (users := self._store.disk_type_users(instance, name)) > limit:
+                text = f"the instance has {users} disks of type {quoted(name)}"
+                yield "type", Notice(f"{text}, but its limit is {limit}")
+
+    def _disk(self, disk: Disk) -> Messages:
+        yield from self._location(disk)
+        yield from self.zones("replica_zones", disk.replica_zones)
+        if disk.replica_zones and len(disk.zones) == 1:
+            yield "replica_zones", "names only the disk's own zone, so the disk is zonal"
+        if replicas_of(self._store, disk) > 1 and len(self._store.zones) == 1:
+            yield "type", "the type is regional, but the cloud has only one zone"
+        if disk.boot and disk.max_attachments > 1:
+            yield "max_attachments", "has no effect on a boot disk"
+
+    def _snapshot(self, snapshot: DiskSnapshot) -> Messages:
+        region = self._store.region
+        for zone in snapshot.zones:
+            is_further = self._provider.is_further_zone(zone, region.region)
+            if zone not in self._store.zones and (region.zones_are_fixed or not is_further):
+                yield "zones", unknown_name("zone", zone, (item.name for item in self._store.zones))
+
+    def _location(self, resource: Instance | Disk) -> Messages:
+        yield from self.zones("zone", [resource.zone])
+        named = zone_in_id(resource.id)
+        if named != resource.zone and (
+            named in self._store.zones or self._provider.region_of(named)
+        ):
+            yield "id", f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"
+
+    def zones(self, key: str, zones: Iterable[str]) -> Messages:
+        region = self._store.region.region
+        for zone in zones:
+            yield from placeholders(key, [zone])
+            if self._provider.region_of(zone) not in (None, region):
+                yield key, f"{quoted(zone)} is not in the cloud's region, {quoted(region)}"
+            elif zone != zone.lower() and zone.lower() in self._store.zones:
+                yield key, Notice(f"{quoted(zone)} and {quoted(zone.lower())} are different zones")
+
+    def _topology(self, segments: Mapping[str, str], *zones: str) -> Messages:
+        """Check the extra segments of a resource that is in `zones`, or else in any zone."""
+        yield from placeholders("topology", segments.values())
+        for key, value in segments.items():
+            ignored = f"{quoted(value)} is ignored, because {quoted(key)} always reports the"
+            if key in self._zone_keys:
+                if {value} != (set(zones) or {zone.name for zone in self._store.zones}):
+                    yield "topology", f"{ignored} zone; set the zone instead"
+            elif key == self._region_key and value != self._store.region.region:
+                yield "topology", f"{ignored} region; set cloud.region instead"
+
+
+def placeholders(key: str, values: Iterable[str]) -> Messages:
+    """Warn about a placeholder, such as `{n}`, that nothing has replaced."""
+    if match := next(filter(None, map(_PLACEHOLDER.search, values)), None):
+        yield (
+            key,
+            (
+                f"{match[0]} is not replaced in {quoted(match.string)}; {{n}} works in the IDs of an "
+                "instance with a count, and {node} in the template's boot_disk"
+            ),
+        )

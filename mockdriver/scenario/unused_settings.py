@@ -1,0 +1,200 @@
+"""Finds the valid settings of a scenario that have no effect, or not the expected one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import groupby
+
+from mockdriver.cloud.resources import GENERIC_PROVIDER
+from mockdriver.cloud.store import Store
+from mockdriver.message_text import quoted
+from mockdriver.scenario import instance_types
+from mockdriver.scenario.cloud_model import CloudModel
+from mockdriver.scenario.driver_model import DriverModel
+from mockdriver.scenario.flags import Flags
+from mockdriver.scenario.model import ScenarioModel
+from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, CloudPlan, InstancePlan
+from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.resource_warnings import Messages, ResourceWarnings, placeholders
+from mockdriver.validation.errors import Notice, Path
+from mockdriver.validation.models import Model
+
+_Warnings = Iterator[tuple[Path, str]]
+
+_PROVIDER = "cloud.provider"
+_TOPOLOGY = ("plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS",)
+
+_REQUIREMENTS = {
+    "driver.provider_capabilities": (_PROVIDER,),
+    "driver.topology_keys": _TOPOLOGY,
+    "driver.node_info_reply": ("node.NODE_INFO_FROM_CONTROLLER",),
+    "driver.mutable_parameters": ("controller.MODIFY_VOLUME", "driver.reject_unknown_parameters"),
+    "driver.batch_lookups": ("controller.GET_NODE_INFO",),
+    "driver.report_published_volumes": ("controller.GET_NODE_INFO",),
+    "cloud.provider_rate_limits": (_PROVIDER,),
+    "cloud.clones_stay_in_zone": ("controller.CLONE_VOLUME",),
+    "cloud.stuck_attach_timeout": ("controller.PUBLISH_UNPUBLISH_VOLUME",),
+    "cloud.instance_types.*.topology": _TOPOLOGY,
+    "cloud.disk_types.*.topology": _TOPOLOGY,
+    "cloud.instance_template.topology": _TOPOLOGY,
+    "cloud.instances.*.topology": _TOPOLOGY,
+    "cloud.instances.*.health": ("node.GET_STORAGE_HEALTH",),
+    "cloud.disks.*.health": (
+        "controller.GET_VOLUME_HEALTH",
+        "controller.LIST_VOLUME_HEALTH",
+        "node.GET_VOLUME_HEALTH",
+    ),
+}
+"""Each of these settings has an effect only with one of the listed settings or capabilities."""
+
+_CAPABILITY_REQUIREMENTS = {
+    "controller.LIST_VOLUMES_PUBLISHED_NODES": ("controller.LIST_VOLUMES", "controller.GET_VOLUME"),
+    "group_controller.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT": (
+        "plugin.GROUP_CONTROLLER_SERVICE",
+    ),
+    "plugin.GROUP_CONTROLLER_SERVICE": (
+        "group_controller.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT",
+    ),
+}
+"""The same for a capability that is added to those of a provider's real driver."""
+
+
+def unused_settings(model: ScenarioModel, plan: CloudPlan, store: Store, flags: Flags) -> _Warnings:
+    """Yield the path of each such setting, with a warning or a Notice."""
+    yield from _unmet_requirements(model, flags)
+    yield from _added_capabilities(model, flags)
+    yield from _driver_values(model.driver)
+    for path, messages in _resources(model, plan, store):
+        yield from ((("cloud", *path, *filter(None, [key])), text) for key, text in messages)
+    yield from _surprising_defaults(model.cloud, store)
+
+
+def _switches(driver: DriverModel) -> dict[str, bool]:
+    return {f"{service}.{name}": is_on for service, name, is_on in driver.capabilities.switches()}
+
+
+def _unmet_requirements(model: ScenarioModel, flags: Flags) -> _Warnings:
+    # A flag that turns a capability off overrides the scenario on purpose, so it causes no warning.
+    available = _switches(model.driver) | {
+        name: True for name, is_on in flags.capabilities if is_on
+    }
+    available[_PROVIDER] = model.cloud.provider != GENERIC_PROVIDER
+    available["driver.reject_unknown_parameters"] = model.driver.reject_unknown_parameters
+    for setting, required in _REQUIREMENTS.items():
+        if not any(available.get(name, True) for name in required):
+            for path in _paths_of_changed(model, *setting.split(".")):
+                yield path, f"has no effect without {required[0]}"
+
+
+def _paths_of_changed(value: object, key: str, *rest: str) -> Iterator[Path]:
+    """Yield each place where a setting differs from its default. The key `*` selects all items."""
+    children: dict[str | int, object] = {}
+    if isinstance(value, Model):
+        for name, field in type(value).model_fields.items():
+            if key in (name, field.alias) and getattr(value, name) not in (field.default, {}):
+                children[key] = getattr(value, name)
+    elif isinstance(value, dict | tuple):
+        children.update(value if isinstance(value, dict) else enumerate(value))
+    for step, child in children.items():
+        for path in _paths_of_changed(child, *rest) if rest else [()]:
+            yield step, *path
+
+
+def _added_capabilities(model: ScenarioModel, flags: Flags) -> _Warnings:
+    plain = DriverModel(provider_capabilities=model.driver.provider_capabilities)
+    inherited = {"plugin.OFFLINE": False} | _switches(
+        provider(model.cloud.provider).complete_driver(plain)
+    )
+    switches = _switches(model.driver) | dict(flags.capabilities)
+    for name, is_on in switches.items():
+        if not is_on or inherited.get(name, True):
+            continue
+        path, required = (
+            ("driver", "capabilities", *name.split(".")),
+            _CAPABILITY_REQUIREMENTS.get(name),
+        )
+        if required and not any(map(switches.get, required)):
+            yield path, f"has no effect without {required[0]}"
+        if name == "plugin.OFFLINE" and switches.get("plugin.ONLINE", True):
+            yield path, Notice("volumes still expand while they are in use, unless ONLINE is off")
+
+
+def _driver_values(driver: DriverModel) -> _Warnings:
+    for index, option in enumerate(driver.ignored_mount_options):
+        if (names := _mount_option_names(option)) != [option]:
+            text = f"{quoted(option)} is not the name of a mount option, so nothing is ignored"
+            hint = f"; write [{', '.join(map(quoted, names))}]" if names else ""
+            yield ("driver", "ignored_mount_options", index), text + hint
+    if driver.topology_keys is not None:
+        for key, text in placeholders("node_segments", driver.topology_keys.node_segments.values()):
+            yield ("driver", "topology_keys", key), text
+
+
+def _mount_option_names(text: str) -> list[str]:
+    """Return the names in text such as `-o tls,port=1`. Patterns such as `x-*` are not names."""
+    names = (word.partition("=")[0] for word in text.replace(",", " ").split())
+    return [name for name in names if name not in ("", "-o") and not {*name} & {*'*?"'}]
+
+
+def _resources(
+    model: ScenarioModel, plan: CloudPlan, store: Store
+) -> Iterator[tuple[Path, Messages]]:
+    """Yield the path below `cloud` of each resource that the file declares, with its messages."""
+    cloud, check = model.cloud, ResourceWarnings(store, model.driver)
+    yield (), check.of(store.region)
+    yield (), check.zones("zones", cloud.zones)
+    yield ("instance_template",), check.of(cloud.instance_template)
+    for name, declared in cloud.instance_types.items():
+        yield ("instance_types", name), check.of(store.instance_types[name])
+        yield ("instance_types", name), instance_types.definition_warnings(store, name, declared)
+    for name in cloud.disk_types:
+        yield ("disk_types", name), check.of(store.disk_types[name])
+    for index, group in groupby(plan.instances, key=lambda item: item.source):
+        # The instances of a count differ only in their numbers and zones, so check one per zone.
+        for item in {item.instance.zone: item for item in group}.values():
+            yield ("instances", index), check.of(item.instance)
+            yield ("instances", index), _placeholders_in_ids(item)
+    for index, disk in enumerate(cloud.disks):
+        yield ("disks", index), check.of(store.disks[disk.id])
+        yield ("disks", index), placeholders("id", [disk.id])
+    for index, snapshot in enumerate(cloud.snapshots):
+        yield ("snapshots", index), check.of(store.snapshots[snapshot.id])
+
+
+def _placeholders_in_ids(plan: InstancePlan) -> Messages:
+    if NUMBER_PLACEHOLDER in plan.instance.id:
+        yield "id", f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
+    else:
+        yield from placeholders("", (plan.instance.id, *plan.network_interfaces, *plan.disk_ids()))
+
+
+def _surprising_defaults(cloud: CloudModel, store: Store) -> _Warnings:
+    node_zones = {instance.zone for instance in store.instances}
+    for index, disk in enumerate(cloud.disks):
+        zones = store.disks[disk.id].zones
+        if disk.zone is None and node_zones and node_zones.isdisjoint(zones):
+            yield ("cloud", "disks", index, "zone"), unreachable_zone_notice(zones[0])
+        if cloud.default_disk_type and "type" not in disk.model_fields_set:
+            text = "default_disk_type does not apply to a listed disk; set a type, or write null"
+            yield ("cloud", "disks", index, "type"), Notice(text)
+    for index, instance in enumerate(cloud.instances):
+        for zone in instance.zones[instance.count :]:
+            if zone not in store.zones:
+                text = f"count is too low to reach {quoted(zone)}, so the cloud lacks that zone"
+                yield ("cloud", "instances", index, "zones"), text
+
+
+def unreachable_zone_notice(zone: str) -> Notice:
+    return Notice(f"the disk is in {quoted(zone)} by default, where there is no instance")
+
+
+def untyped_instances(cloud: CloudModel) -> _Warnings:
+    """Point out the instances that omit `type` in a file that defines instance types."""
+    nodes: dict[Path, Model | None] = {
+        ("instances", n): item for n, item in enumerate(cloud.instances)
+    }
+    nodes["instance_template",] = cloud.instance_template
+    for path, node in nodes.items() if cloud.instance_types else ():
+        if node is not None and "type" not in node.model_fields_set:
+            text = "has no type, and so no volume limit; set a type, or write `type: null`"
+            yield ("cloud", *path), Notice(text)
