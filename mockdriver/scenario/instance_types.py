@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -13,7 +15,7 @@ from mockdriver.scenario.cloud_model import InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.errors import UnknownName, unknown_name_error
+from mockdriver.validation.errors import Notice, TakesEffect, UnknownName, unknown_name_error
 
 
 class Resolved(NamedTuple):
@@ -43,9 +45,33 @@ def resolve(store: Store, name: str | None) -> Resolved:
     slots = profile.default_slots
     return Resolved(
         record(InstanceType, profile.slot_rules, name=name, slots=slots),
-        f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the real "
-        f"driver's default of {slots} slots; {_how_to_define(name, slots)}",
+        TakesEffect(
+            f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the "
+            f"real driver's default of {slots} slots; {_how_to_define(name, slots)}"
+        ),
     )
+
+
+def definition_warnings(
+    store: Store, name: str, declared: InstanceTypeModel
+) -> Iterator[tuple[str, str]]:
+    """Yield the ways in which a definition misses the real type, each with its key or ""."""
+    profile, key = provider(store.region.provider), "network_interfaces_share_slots"
+    if text := lost_limit_warning(store.region.provider, name, declared):
+        yield "", text
+    elif key not in declared.model_fields_set:
+        real, defined = profile.instance_type(name), profile.instance_type(name, declared)
+        if defined.network_interfaces_share_slots and not real.network_interfaces_share_slots:
+            yield (
+                key,
+                Notice("defaults to true in a type that you define, but the real type has false"),
+            )
+    if (
+        profile.instance_names
+        and not store.type_users(name)
+        and (usual := usual_spelling(store, name))
+    ):
+        yield "", f"this defines a new type, and does not change {quoted(usual)}"
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:
@@ -72,13 +98,39 @@ def unknown_type_error(store: Store, name: str) -> str | UnknownName:
     can have a very different attachment limit.
     """
     profile = provider(store.region.provider)
+    known = [type_.name for type_ in store.instance_types]
+    if spelling := usual_spelling(store, name):
+        return f"unknown instance type {quoted(name)}, did you mean {quoted(spelling)}?"
     if profile.name_parts(name) is None or name in profile.cloud.instance_types:
-        known = [type_.name for type_ in store.instance_types]
         return replace(unknown_name_error("instance type", name, known), hint=_hint(store, name))
     return (
         f"unknown instance type {quoted(name)}, and the real {store.region.provider} driver has no "
         f"default limit; {_how_to_define(name, '<limit>')}"
     )
+
+
+def usual_spelling(store: Store, name: str) -> str | None:
+    """Return a type whose name differs only in letter case and separators, such as `M5 large`."""
+    words = _words(name)
+    for type_ in store.instance_types:
+        if type_.name != name and _words(type_.name.lower()) == _words(name.lower()):
+            return type_.name
+    profile = provider(store.region.provider)
+    candidates = (
+        name.strip().lower(),
+        f"{'-'.join(words[:-1])}.{words[-1]}".lower(),  # m7i-flex.large
+        f"{words[0]}.{'-'.join(words[1:])}".lower(),  # m7i.metal-24xl
+        "-".join(words).lower(),  # n2-standard-4
+        "_".join(words),  # Standard_D4s_v3
+        "_".join(["Standard", *words]),
+    )
+    return (
+        None if profile.type_by_rule(name) else next(filter(profile.type_by_rule, candidates), None)
+    )
+
+
+def _words(name: str) -> list[str]:
+    return re.split(r"[\s._-]+", name.strip())
 
 
 def _hint(store: Store, name: str) -> str:

@@ -14,6 +14,7 @@ from mockdriver.validation.errors import (
     MAX_ERRORS,
     Diagnostic,
     InvalidInput,
+    Notice,
     Path,
     Problem,
     ScenarioErrors,
@@ -47,6 +48,7 @@ class Report:
         self.join_hint = ""
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
+        self._notices: dict[tuple[Path, str], None] = {}
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""
@@ -75,8 +77,13 @@ class Report:
             return None
 
     def warn(self, path: Path, text: str) -> None:
-        if len(self._warnings) < MAX_ERRORS:
-            self._warnings[path, text] = None
+        """Add a warning, or a notice if the text is a Notice."""
+        messages = self._notices if isinstance(text, Notice) else self._warnings
+        if len(messages) < MAX_ERRORS:
+            messages[path, text] = None
+
+    def notices(self) -> tuple[Diagnostic, ...]:
+        return tuple(self.located(path, text) for path, text in self._notices)
 
     def warnings(self) -> tuple[Diagnostic, ...]:
         unknown = islice(self._unknown_nodes(), MAX_ERRORS)

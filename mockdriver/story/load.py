@@ -12,7 +12,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.report import Report
 from mockdriver.story.model import Step
 from mockdriver.story.reader import StoryReader, with_all_requests
-from mockdriver.story.shorthands import MULTIPLIERS, count_of
+from mockdriver.story.shorthands import MULTIPLIERS, count_of, is_count
 from mockdriver.validation.errors import Diagnostic, ScenarioErrors
 from mockdriver.validation.scalars import as_text
 
@@ -33,7 +33,7 @@ def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:
 def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableScenario:
     """Load a scenario from text, without steps if `story` is false. Raises ScenarioErrors."""
     report = Report(text, file)
-    scenario = read_scenario(report)
+    scenario = read_scenario(report, lint=True)
     store = scenario.start.store if scenario else None
     steps = StoryReader(report, store).steps() if story else ()
     if scenario is None or report.errors:
@@ -78,5 +78,5 @@ def _counts(step: Step) -> Iterator[tuple[str, int, int]]:
     arguments = {key: as_text(value) for key, value in step.raw_arguments.items()}
     instance = arguments.get("instance") or arguments.get("id")
     for key in MULTIPLIERS[step.verb]:
-        if isinstance(arguments.get(key), str) and (count := count_of(arguments, key)):
+        if is_count(arguments.get(key)) and (count := count_of(arguments, key)):
             yield key, count, len(f"{instance}-{key}-{count}".encode())
