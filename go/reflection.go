@@ -40,6 +40,9 @@ func invoke(
 	if rpc == nil {
 		return fmt.Errorf("%s has no RPC %q", service, name)
 	}
+	if strings.HasPrefix(method, controlPackage) {
+		request = rewriteRequest(rpc.Input(), request)
+	}
 	input, output := dynamicpb.NewMessage(rpc.Input()), dynamicpb.NewMessage(rpc.Output())
 	if err := protojson.Unmarshal([]byte(request), input); err != nil {
 		return err

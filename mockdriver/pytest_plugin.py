@@ -73,12 +73,12 @@ class MockdriverFactory:
         Takes the arguments of `mockdriver.testing.start`. Scenario paths are relative to the
         test's directory.
         """
-        from mockdriver.testing.options import DEFAULT_SCENARIO, known_options, scenario_source
+        from mockdriver.testing.options import chosen_scenario, known_options, scenario_source
 
         self._given.update(options, () if scenario is None else ["scenario"])
-        chosen = DEFAULT_SCENARIO if scenario is None else scenario
-        source = scenario_source(chosen, self._directory)
-        driver = self._pool.lend(source, known_options(options))
+        options = known_options(options)
+        source = scenario_source(chosen_scenario(scenario, options), self._directory)
+        driver = self._pool.lend(source, options)
         self.used.append(driver)
         driver._check_scenario()
         return driver

@@ -46,12 +46,6 @@ def _alias(rpc: str, *positional: str, returns: str = "", **fixed: Any) -> Attri
     return _adapted(rpc, method)
 
 
-def _add_instance(rpc: Any, id: str, **fields: Any) -> Any:
-    if isinstance(fields.get("network_interfaces"), int):
-        fields["network_interface_count"] = fields.pop("network_interfaces")
-    return rpc(id=id, **fields)
-
-
 def _add_network_interface(rpc: Any, instance: str, id: str = "") -> Any:
     return rpc(instance=instance, id=id).network_interfaces[0]
 
@@ -95,7 +89,7 @@ CLOUD = {
     "instances": _alias("ListInstances", "id", returns="instances"),
     "instance_page": _alias("ListInstances", "id"),
     "instance": _alias("GetInstance", "id"),
-    "add_instance": _adapted("AddInstance", _add_instance),
+    "add_instance": _alias("AddInstance", "id"),
     "change_instance": _alias("ChangeInstance", "id"),
     "remove_instance": _alias("RemoveInstance", "id"),
     "node_info": _alias("GetNodeInfo", "node_id"),

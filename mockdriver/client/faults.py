@@ -57,6 +57,10 @@ class Faults(control_rpcs.Faults):
     ) -> _Handle:
         fault = fault_message(rpc, fields)
         self._warnings.report(blank_warnings(fields, is_fault=True))
+        if fields.get("times") is not None and not fault.times:
+            self._warnings.notify(
+                ["fault.times: 0 means no limit; to turn a fault off, set enabled to false"]
+            )
         run_id = "" if fault.name else self._get_server().run_id
         created = self.CreateFault(fault=fault, before=before)
         handle = kind(self, created)

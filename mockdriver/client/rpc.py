@@ -23,6 +23,7 @@ from mockdriver.endpoint import (
     parse_address,
 )
 from mockdriver.grpc_options import CHANNEL_OPTIONS
+from mockdriver.validation.request_fields import request_fields
 
 TRANSITION_SECONDS = 60.0
 """The default deadline of a call that waits for a transition."""
@@ -99,6 +100,7 @@ class RpcCallable(Generic[_P, _Request, _Result]):
         if len(request) == 1 and not fields and isinstance(request[0], self.request_type):
             return self._send(request[0])
         try:
+            fields = request_fields(self.request_type.DESCRIPTOR, fields)
             message = self.request_type(*request, **fields)
         except (TypeError, ValueError) as error:
             name = self.request_type.DESCRIPTOR.name.removesuffix("Request")

@@ -27,6 +27,7 @@ The pytest plugin installs such a handler.
 
 _Response = TypeVar("_Response")
 
+_NOTICE = "notice: "
 _MAX_REMEMBERED = 1_000
 _CHANGING_NUMBERS = re.compile(r"\d+ older calls?")
 _PATTERN_FIELDS = ("rpc", "service", "node_id", "volume_id", "code", "fault", "message", "note")
@@ -63,8 +64,8 @@ class WarningReporter:
         self._emit(warnings, opted_out=self._opted_out)
 
     def notify(self, notices: Sequence[str]) -> None:
-        """Print or log notices, which are warnings that fail no test, even in strict mode."""
-        self._emit(notices, opted_out=True)
+        """Print or log notices, which fail no test, even in strict mode."""
+        self._emit([_NOTICE + text for text in notices], opted_out=True)
 
     def check(self, response: _Response) -> _Response:
         """Report the warnings and notices in a control API response, and return the response."""
@@ -88,7 +89,8 @@ class WarningReporter:
             if len(self._printed) >= _MAX_REMEMBERED:
                 self._printed.clear()
             self._printed.add(key)
-            sys.stderr.write(f"mockdriver: warning: {text}\n")
+            label = "" if text.startswith(_NOTICE) else "warning: "
+            sys.stderr.write(f"mockdriver: {label}{text}\n")
 
 
 def _strict_from_environment() -> bool:

@@ -19,13 +19,12 @@ from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.errors import SharedState
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.control.v1 import state_pb2 as pb
-from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.access import is_declared, is_out_of_band
 from mockdriver.faults.errors import FaultNotFound
 from mockdriver.faults.targets import rpcs
 from mockdriver.journal.journal import BEFORE_FIRST_CALL, RESTART_STRIDE
 from mockdriver.journal.summary import SummaryRecord
 from mockdriver.message_text import quoted
-from mockdriver.scenario.build import PUBLISHED_TAGS
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, not_allowed
 
@@ -177,7 +176,7 @@ class Sessions:
         def is_in_use(item: Disk | Attachment) -> bool:
             if isinstance(item, Disk):
                 return any(volume == item.id for volume, _ in mounts)
-            is_published = not is_out_of_band(item.tags) and item.tags != PUBLISHED_TAGS
+            is_published = not (is_out_of_band(item.tags) or is_declared(item.tags))
             return is_published or (item.disk, item.instance) in mounts
 
         state.checks.rules.store()  # The cloud will no longer show what the CO was told.

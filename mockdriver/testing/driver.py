@@ -34,7 +34,6 @@ from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.explored import ExploredProcess, NotExplored
 from mockdriver.testing.options import (
     CONTROL_SOCKET,
-    DEFAULT_SCENARIO,
     GRACE_SECONDS,
     NODE_SOCKETS,
     START_TIMEOUT_SECONDS,
@@ -42,6 +41,7 @@ from mockdriver.testing.options import (
     ScenarioSource,
     ServeOptions,
     arguments,
+    chosen_scenario,
     flag_value,
     known_options,
     scenario_source,
@@ -55,14 +55,15 @@ Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
 
 
-def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]) -> Driver:
+def start(scenario: Scenario | None = None, **options: Unpack[ServeOptions]) -> Driver:
     """Start a driver and wait until it is ready. Use a `with` block or call `stop()`.
 
     `scenario` is the name of a built-in scenario, a path, a YAML string or a dict. The driver also
     stops when this process exits or is killed. Raises StartFailed with the server's log if startup
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
-    source, options = scenario_source(scenario), known_options(options)
+    options = known_options(options)
+    source = scenario_source(chosen_scenario(scenario, options))
     driver = explored_driver(source, options) or Driver(source, options)
     try:
         driver._check_scenario()
@@ -289,8 +290,6 @@ class Driver(ServerProcess):
     def _check_scenario(self) -> None:
         """Report the warnings about the scenario that the test starts with."""
         reporter = self.control.warnings
-        if flag_value(self._options.get("serve_options", ()), "--scenario"):
-            reporter.report(["serve_options: --scenario is ignored; use the option `scenario`"])
         with suppress(ControlError):  # `serve_options` can move the control API.
             server = self.control.state.GetServer()
             reporter.notify(server.scenario_notices)

@@ -67,17 +67,24 @@ def test_notices_are_shown_without_failing_a_strict_test(run):
         @pytest.mark.mockdriver(capabilities={}, strict=True)
         def test_it(mockdriver):
             mockdriver.cloud.SetQuota(api="attach", quota={"max_ids": 2})
+            mockdriver.fail("Probe", code="INTERNAL", times=0, optional=True)
     """)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["*capabilities: *omits GET_CAPACITY", "*quota.max_ids: *"])
+    result.stdout.fnmatch_lines(
+        ["*capabilities: *omits GET_CAPACITY", "*times: 0 means no limit*", "*quota.max_ids: *"]
+    )
 
 
-def test_scenario_in_serve_options_fails_a_strict_test(run):
+def test_scenario_in_serve_options_applies_unless_the_test_names_another(run):
     result = run("""
         def test_it(mockdriver_factory):
-            mockdriver_factory(serve_options=["--scenario", "three-zones"])
+            driver = mockdriver_factory(serve_options=["--scenario", "three-zones"])
+            assert driver.csi.node.NodeGetInfo().node_id == "i-a"
+
+        def test_both(mockdriver_factory):
+            mockdriver_factory("csi-sanity", serve_options=["--scenario", "three-zones"])
     """)
 
-    result.assert_outcomes(failed=1)
-    assert "--scenario is ignored" in result.stdout.str()
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["*test_both: --scenario*ignored*"])
