@@ -20,6 +20,7 @@ FAILURES = {
     "gomega": "to equal",
     "leak": "named 'leaked'",
     "unfired": 'fault "same" on NodeGetInfo never fired',
+    "connected": "expected no call",
     "own": "expected at least 1 call",
 }
 

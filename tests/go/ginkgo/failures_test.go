@@ -55,6 +55,20 @@ var _ = Describe("checked", Ordered, ContinueOnFailure, func() {
 		DeferCleanup(deleteSnapshot, takeSnapshot(ctx, "no-leak"))
 	})
 
+	It("connected", func() {
+		connected := mockdriver.ConnectStrict(GinkgoTB(), driver.Endpoint)
+		connected.Attach(GinkgoTB(), "i-a", "vol-connected")
+		connected.AddFault(GinkgoTB(), "Probe", fields{"delay": "1ms"})
+		probe()
+		connected.ExpectCalls(GinkgoTB(), "Probe", nil, mockdriver.Never())
+	})
+
+	It("disconnected", func() {
+		probe()
+		Expect(driver.Disks(GinkgoTB())).NotTo(ContainElement(HaveField("ID", "vol-connected")))
+		driver.ExpectCalls(GinkgoTB(), "Probe", fields{"fault": "*"}, mockdriver.Never())
+	})
+
 	It("own", func() {
 		probe()
 		own := mockdriver.ReuseStrict(GinkgoTB())
