@@ -14,6 +14,7 @@ from statistics import median_low
 
 from mockdriver.client import CallFailed
 from mockdriver.control.v1.cloud_pb2 import Api
+from soak import history
 from soak.attacks import ATTACKS, STOPPING_ATTACKS, Attack
 from soak.model import Facts, settle
 from soak.process import ResourceUsage, Server, Violation
@@ -24,6 +25,9 @@ MAX_GROWTH = ResourceUsage(memory_mib=80, threads=50, descriptors=20)
 
 The margin allows for heap fragmentation and idle threads in pools.
 """
+
+HISTORY_SHARE = 0.3
+"""The part of a run's time that the history check gets."""
 
 
 class Run:
@@ -114,18 +118,26 @@ def _format_counts(counts: Counter[str]) -> str:
 
 def main() -> None:
     known = {attack.__name__: attack for attack in ATTACKS}
+    names = ["history", *known]
     parser = argparse.ArgumentParser(prog="soak", description=__doc__)
     parser.add_argument("--minutes", type=float, default=10.0)
     parser.add_argument("--seed", type=int, default=randrange(1_000_000))
-    parser.add_argument("--only", nargs="+", choices=known, default=list(known))
+    parser.add_argument("--only", nargs="+", choices=names, default=names)
     options = parser.parse_args()
     print(f"seed {options.seed}, {options.minutes:g} minutes", flush=True)
-    run = Run(options.seed)
+    run, seconds = Run(options.seed), options.minutes * 60
+    attacks = [known[name] for name in options.only if name in known]
     try:
-        run.execute(options.minutes * 60, [known[name] for name in options.only])
+        if "history" in options.only:
+            history_seconds = seconds * HISTORY_SHARE if attacks else seconds
+            history.check_all(options.seed, history_seconds)
+            seconds -= history_seconds
+        if attacks:
+            run.execute(seconds, attacks)
+            print(run)
     except Violation as violation:
         sys.exit(f"{run}\nFAILED with seed {run.seed}: {violation}")
-    print(f"{run}\nPASSED with seed {run.seed}")
+    print(f"PASSED with seed {run.seed}")
 
 
 if __name__ == "__main__":

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from math import inf
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
 import pytest
 
+from csi_spec.csi_pb2_grpc import ControllerStub, NodeStub
+from soak import history
 from soak.__main__ import Run
+from soak.impatient_client import NODE, ImpatientClient
 from soak.model import Facts, settle, unfinished
 from soak.process import LIMIT_SECONDS, Server, Violation
 
@@ -40,3 +44,21 @@ def test_soak_check_completes_attachment_transitions_that_wait_for_cloud_reads()
         assert unfinished(server) == ["extra on node-1 is attaching and waits for 2 reads"]
         settle(server, Facts(), [])
         assert unfinished(server) == []
+
+
+@pytest.mark.slow
+def test_history_check_passes_with_a_state_file_and_an_agent():
+    setup = history.Setup("slow", state=True, agent=True, mounts="directory")
+
+    assert history.check(setup, seed=1, seconds=0.5, clients=4)["OK"] > 0
+
+
+@pytest.mark.slow
+def test_history_check_detects_an_unpublish_without_effect(mockdriver_factory, tmp_path):
+    driver = mockdriver_factory({"scenario": "s", "cloud": {"instances": [{"id": NODE}]}})
+    driver.fail("ControllerUnpublishVolume", code="OK")
+    stubs = ControllerStub(driver.channel()), NodeStub(driver.channel())
+
+    violation = ImpatientClient("client", driver, stubs, tmp_path).run(end=inf)
+
+    assert "ControllerPublishVolume is in effect after ControllerUnpublishVolume" in violation
