@@ -16,6 +16,8 @@ from click.testing import CliRunner
 from mockdriver.cli import main
 from mockdriver.explore import known_file
 from mockdriver.relay import relay_pb2
+from mockdriver.scenario.build import PUBLISHED_TAGS
+from mockdriver.testing import start
 from tests.agent.cluster import free_address
 from tests.compat.surface import call, differences, reflected_server, surface
 
@@ -71,6 +73,22 @@ def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(relea
             return call(agents, relay_pb2.DESCRIPTOR.pool, path, request, metadata)
 
         assert changed_responses(release, send) == []
+
+
+def test_published_volume_in_an_earlier_state_file_accepts_any_first_mode(tmp_path):
+    state = shutil.copyfile(HERE / "88af01d3" / "state.db", tmp_path / "state.db")
+    capability = {"block": {}, "access_mode": {"mode": "SINGLE_NODE_MULTI_WRITER"}}
+
+    with start(HERE / "88af01d3" / "state.yaml", serve_options=["--state", str(state)]) as driver:
+        attachments = driver.cloud.ListAttachments().attachments
+        old = next(item for item in attachments if dict(item.tags) == PUBLISHED_TAGS)
+        driver.csi.controller.ControllerPublishVolume(
+            volume_id=old.disk, node_id=old.instance, volume_capability=capability
+        )
+        driver.restart()
+
+        new = driver.cloud.GetAttachment(instance=old.instance, disk=old.disk)
+        assert new.tags["csi-access-mode"] == "SINGLE_NODE_MULTI_WRITER"
 
 
 # The scenarios of the releases up to 88af01d3 are the same as those of fbde1f3.
