@@ -19,8 +19,8 @@ def unused_keys(fault: FaultModel, earlier: Iterable[FaultModel] = ()) -> Iterat
         yield (
             "calls",
             (
-                "does not count the calls on which an earlier fault fires, so it selects later calls "
-                "than it says; put this fault first"
+                "does not count the calls on which an earlier fault fires, so it selects later "
+                "calls than it says; put this fault first"
             ),
         )
 

@@ -12,7 +12,7 @@ from mockdriver.scenario.cloud_model import (
     InstanceTypeModel,
 )
 from mockdriver.scenario.provider_model import provider
-from mockdriver.validation.errors import InvalidInput
+from mockdriver.validation.errors import InvalidInput, format_path
 
 ATTACH_LIMIT_TYPE = "attach-limit"
 """The instance type that --attach-limit gives to the instances that have none."""
@@ -52,9 +52,9 @@ def with_attach_limit(cloud: CloudModel, limit: int) -> CloudModel:
         is_from_export = ATTACH_LIMIT_TYPE in cloud.instance_types and own_limit == limit
         if is_real or (own_limit is not None and not is_from_export):
             raise InvalidInput(
-                ("instance_types", name, "slots"),
+                (),
                 f"instance type {quoted(name)} has its own limit; remove --attach-limit and set "
-                "the limit with this key",
+                + format_path(("cloud", "instance_types", name, "slots")),
             )
     return cloud.model_copy(
         update={

@@ -138,7 +138,7 @@ def placeholders(key: str, values: Iterable[str]) -> Messages:
         yield (
             key,
             (
-                f"{match[0]} is not replaced in {quoted(match.string)}; {{n}} works in the IDs of an "
-                "instance with a count, and {node} in the template's boot_disk"
+                f"{match[0]} is not replaced in {quoted(match.string)}; {{n}} works in the IDs of "
+                "an instance with a count, and {node} in the template's boot_disk"
             ),
         )
