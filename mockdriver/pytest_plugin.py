@@ -73,15 +73,24 @@ class MockdriverFactory:
         Takes the arguments of `mockdriver.testing.start`. Scenario paths are relative to the
         test's directory.
         """
-        from mockdriver.testing.options import DEFAULT_SCENARIO, known_options, scenario_source
+        from mockdriver.testing.options import chosen_scenario, known_options, scenario_source
 
         self._given.update(options, () if scenario is None else ["scenario"])
-        chosen = DEFAULT_SCENARIO if scenario is None else scenario
-        source = scenario_source(chosen, self._directory)
-        driver = self._pool.lend(source, known_options(options))
+        options = known_options(options)
+        source = scenario_source(chosen_scenario(scenario, options), self._directory)
+        driver = self._pool.lend(source, options)
         self.used.append(driver)
         driver._check_scenario()
         return driver
+
+    def connect(
+        self, endpoint: str | Path, *, strict: bool | None = None, reconnect_seconds: float = 60
+    ) -> Driver:
+        """Use a running server until the test ends. See `mockdriver.testing.connect`."""
+        from mockdriver.testing.connected import connect
+
+        self.used.append(connect(endpoint, strict=strict, reconnect_seconds=reconnect_seconds))
+        return self.used[-1]
 
 
 _FACTORIES = pytest.StashKey[list[MockdriverFactory]]()
@@ -119,7 +128,7 @@ def mockdriver_factory(
     """Start any number of mock drivers, as in `mockdriver_factory(driver_name="a.example")`.
 
     Takes the arguments of `mockdriver.testing.start`. Later tests with the same options reuse the
-    processes.
+    processes. `mockdriver_factory.connect(endpoint)` uses a driver that is already running.
     """
     with _factory_for_test(request, _mockdriver_pool) as factory:
         yield factory

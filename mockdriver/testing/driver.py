@@ -21,7 +21,7 @@ from mockdriver.client import (
     Held,
     Timeline,
 )
-from mockdriver.client.control_client import Clock, Cloud, LeakKind
+from mockdriver.client.control_client import DEADLINE_SECONDS, Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.marks import Numbering
@@ -34,7 +34,6 @@ from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.explored import ExploredProcess, NotExplored
 from mockdriver.testing.options import (
     CONTROL_SOCKET,
-    DEFAULT_SCENARIO,
     GRACE_SECONDS,
     NODE_SOCKETS,
     START_TIMEOUT_SECONDS,
@@ -42,6 +41,7 @@ from mockdriver.testing.options import (
     ScenarioSource,
     ServeOptions,
     arguments,
+    chosen_scenario,
     flag_value,
     known_options,
     scenario_source,
@@ -55,14 +55,15 @@ Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
 
 
-def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]) -> Driver:
+def start(scenario: Scenario | None = None, **options: Unpack[ServeOptions]) -> Driver:
     """Start a driver and wait until it is ready. Use a `with` block or call `stop()`.
 
     `scenario` is the name of a built-in scenario, a path, a YAML string or a dict. The driver also
     stops when this process exits or is killed. Raises StartFailed with the server's log if startup
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
-    source, options = scenario_source(scenario), known_options(options)
+    options = known_options(options)
+    source = scenario_source(chosen_scenario(scenario, options))
     driver = explored_driver(source, options) or Driver(source, options)
     try:
         driver._check_scenario()
@@ -87,7 +88,7 @@ _DEPRECATED = {
 
 @with_attributes(_DEPRECATED)
 class Driver(ServerProcess):
-    """A mock CSI driver that runs in a subprocess."""
+    """A mock CSI driver that a test has started or connected to."""
 
     def __init__(self, source: ScenarioSource, options: ServeOptions) -> None:
         super().__init__()
@@ -171,9 +172,14 @@ class Driver(ServerProcess):
     def control(self) -> ControlClient:
         """The control API client."""
         if self._control is None:
-            self._control = ControlClient(self.control_endpoint, strict=self._strict)
+            self._control = self._new_client()
             self._control._numbering = self._numbering
         return self._control
+
+    def _new_client(self, deadline_seconds: float = DEADLINE_SECONDS) -> ControlClient:
+        return ControlClient(
+            self.control_endpoint, deadline_seconds=deadline_seconds, strict=self._strict
+        )
 
     @property
     def cloud(self) -> Cloud:
@@ -233,7 +239,7 @@ class Driver(ServerProcess):
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
         the documented deviations of Kubernetes. `enable` lists optional checks, such as
-        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
+        "no-backoff" or "all". They report warnings, so they raise only in strict mode.
         """
         self.control.verify_rules(ignore=ignore, preset=preset, enable=enable)
 
@@ -284,8 +290,6 @@ class Driver(ServerProcess):
     def _check_scenario(self) -> None:
         """Report the warnings about the scenario that the test starts with."""
         reporter = self.control.warnings
-        if flag_value(self._options.get("serve_options", ()), "--scenario"):
-            reporter.report(["serve_options: --scenario is ignored; use the option `scenario`"])
         with suppress(ControlError):  # `serve_options` can move the control API.
             server = self.control.state.GetServer()
             reporter.notify(server.scenario_notices)
@@ -327,6 +331,13 @@ class Driver(ServerProcess):
         self._source = source
         self.control.warnings.check(response)
 
+    def remove_leftovers(self) -> None:
+        """Remove what connected tests have left behind, for example because they were killed.
+
+        This also affects running tests, so call it before any of them starts.
+        """
+        self.control.warnings.check(self.control.state.RemoveLeftovers())
+
     # ------------------------------------------------------------------------------------- process
 
     @property
@@ -347,10 +358,7 @@ class Driver(ServerProcess):
         """Make the server flush its log, if it is running and reachable."""
         if self.is_running:
             # Use a separate client, because the test may have closed `self.control`.
-            with (
-                suppress(ControlError),
-                ControlClient(self.control_endpoint, deadline_seconds=_FLUSH_SECONDS) as control,
-            ):
+            with suppress(ControlError), self._new_client(_FLUSH_SECONDS) as control:
                 control.state.FlushLog()
 
     def restart(self) -> None:
@@ -369,7 +377,10 @@ class Driver(ServerProcess):
         self._lost_faults = self._query_unfired(added_only=True)
 
     def stop(self) -> None:
-        """Check the faults, stop the process and remove its directory. This is idempotent."""
+        """Check the faults, stop the process and remove its directory. This is idempotent.
+
+        A connected driver removes what it added instead, and leaves the server running.
+        """
         try:
             self.check_faults()
         finally:
