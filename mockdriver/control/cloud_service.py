@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from math import ceil
 from operator import attrgetter
@@ -50,14 +50,12 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
-from mockdriver.scenario.driver_model import reason_problems
 from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
 from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.locations import usable_zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
-from mockdriver.scenario.resource_warnings import ResourceWarnings
-from mockdriver.scenario.unused_settings import unreachable_zone_notice
+from mockdriver.scenario.unused_settings import resource_messages, unreachable_zone_notice
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, Notice
 from mockdriver.validation.field_types import Id, Tags, format_wait
@@ -171,9 +169,8 @@ class CloudService:
             response = pb.CloudSettings(**data(record, CloudSettingsModel))
         else:
             response = self._describe(lambda _: record)
-        driver = self._state.loaded.driver
         messages = self._state.cloud.inspect(
-            lambda store: list(ResourceWarnings(store, driver).of(record))
+            lambda store: list(resource_messages(record, store, self._state.loaded))
         )
         for key, text in messages:
             if changed is None or (key in changed and key != "id"):
@@ -355,7 +352,6 @@ class CloudService:
     GetInstance = _get("instances", "id")
 
     def AddInstance(self, request: pb.Instance, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         fields = _new_resource_fields(request)
         cloud, template = self._state.cloud, self._state.loaded.instance_template
@@ -372,7 +368,6 @@ class CloudService:
         return _with_warning(self._checked(instance), warning)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         self._admit(request.id)
         changes = scenario_fields(request)
@@ -475,7 +470,6 @@ class CloudService:
     GetDisk = _get("disks", "id")
 
     def AddDisk(self, request: pb.Disk, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(DiskModel, _new_resource_fields(request))
@@ -491,7 +485,6 @@ class CloudService:
         return response
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         changes = scenario_fields(request, "set_tags", "remove_tags")
         set_tags = validate(Tags, dict(request.set_tags), "set_tags")
@@ -668,11 +661,6 @@ def _with_warning(response: Any, warning: str, key: str = "") -> Any:
         logging.getLogger("mockdriver").warning("%s", text)
         response.warnings.append(text)
     return response
-
-
-def _warn_about_reasons(health: Iterable[str]) -> None:
-    for problem in reason_problems(health):
-        logging.getLogger("mockdriver").warning("%s", problem)
 
 
 def _new_resource_fields(request: Any) -> dict[str, Any]:

@@ -58,7 +58,7 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
     if rpc == "CheckFaults" and request.forget:
         state.awaited_nodes.clear()
     if rpc in ("CreateFault", "UpdateFault"):
-        _add_fault_messages(request.fault, response, state)
+        _add_unused_keys(request.fault, response, state)
     for path, problem in _problems(rpc, request, state):
         where = format_path(path)
         warning = f"{where}: {problem}"
@@ -75,11 +75,7 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
             _log.warning("%s: %s", rpc, warning)
 
 
-def _add_fault_messages(requested: Any, response: Any, state: ServerState) -> None:
-    if to_dict(requested).get("times") == 0:
-        response.notices.append(
-            "fault.times: 0 means no limit; to turn a fault off, set enabled to false"
-        )
+def _add_unused_keys(requested: Any, response: Any, state: ServerState) -> None:
     earlier: list[FaultModel] = []
     for item in state.faults.snapshot().faults if requested.calls or requested.seed else ():
         if item.name == response.name:

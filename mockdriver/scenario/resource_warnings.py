@@ -49,6 +49,8 @@ class ResourceWarnings:
             case InstanceTemplate():
                 yield from self.zones("zones", resource.zones)
                 yield from self._topology(resource.topology, *resource.zones)
+                for pattern in resource.auto_join:
+                    yield from self._instance_segment("auto_join", re.sub("[*?]", "0", pattern))
             case Disk():
                 yield from self._disk(resource)
             case DiskSnapshot():
@@ -77,14 +79,17 @@ class ResourceWarnings:
         yield from self._location(instance)
         yield from self._topology(instance.topology, instance.zone)
         type_, key = self._store.type_of(instance), self._instance_key
-        is_overridden = key in instance.topology or key in type_.topology
-        if key and not is_overridden and not is_topology_value(instance.id):
-            text = f"{quoted(instance.id)} is not a valid topology value, so the node omits"
-            yield "id", f"{text} {quoted(key)} (driver.topology_keys.instance)"
+        if key not in instance.topology and key not in type_.topology:
+            yield from self._instance_segment("id", instance.id)
         for name, limit in type_.disk_types.items():
             if (users := self._store.disk_type_users(instance, name)) > limit:
                 text = f"the instance has {users} disks of type {quoted(name)}"
                 yield "type", Notice(f"{text}, but its limit is {limit}")
+
+    def _instance_segment(self, key: str, id: str) -> Messages:
+        if self._instance_key and not is_topology_value(id):
+            text = f"{quoted(id)} is not a valid topology value, so the node omits"
+            yield key, f"{text} {quoted(self._instance_key)} (driver.topology_keys.instance)"
 
     def _disk(self, disk: Disk) -> Messages:
         yield from self._location(disk)

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
+from mockdriver.cloud import Disk, DiskType, Instance, InstanceType
 from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.cloud_model import CloudModel
-from mockdriver.scenario.driver_model import DriverModel
+from mockdriver.scenario.driver_model import DriverModel, reason_problems
 from mockdriver.scenario.flags import Flags
-from mockdriver.scenario.model import ScenarioModel
+from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, CloudPlan, InstancePlan
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.resource_warnings import Messages, ResourceWarnings, placeholders
@@ -23,6 +24,13 @@ _Warnings = Iterator[tuple[Path, str]]
 
 _PROVIDER = "cloud.provider"
 _TOPOLOGY = ("plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS",)
+
+_SECTIONS = {
+    InstanceType: "cloud.instance_types",
+    DiskType: "cloud.disk_types",
+    Instance: "cloud.instances",
+    Disk: "cloud.disks",
+}
 
 _REQUIREMENTS = {
     "driver.provider_capabilities": (_PROVIDER,),
@@ -61,7 +69,8 @@ _CAPABILITY_REQUIREMENTS = {
 
 def unused_settings(model: ScenarioModel, plan: CloudPlan, store: Store, flags: Flags) -> _Warnings:
     """Yield the path of each such setting, with a warning or a Notice."""
-    yield from _unmet_requirements(model, flags)
+    for setting, text in unusable_settings(model.driver, store, flags).items():
+        yield from ((path, text) for path in _paths_of_changed(model, *setting.split(".")))
     yield from _added_capabilities(model, flags)
     yield from _driver_values(model.driver)
     for path, messages in _resources(model, plan, store):
@@ -69,21 +78,32 @@ def unused_settings(model: ScenarioModel, plan: CloudPlan, store: Store, flags: 
     yield from _surprising_defaults(model.cloud, store)
 
 
+def resource_messages(resource: object, store: Store, loaded: LoadedScenario) -> Messages:
+    """Check a record that the control API has added or changed, as if a scenario declared it."""
+    yield from ResourceWarnings(store, loaded.driver).of(resource)
+    for setting, text in unusable_settings(loaded.driver, store, loaded.flags).items():
+        section, _, key = setting.partition(".*.")
+        if section == _SECTIONS.get(type(resource)) and getattr(resource, key):
+            yield key, text
+    for text in reason_problems(getattr(resource, "health", ())):
+        yield "health", Notice(text)
+
+
 def _switches(driver: DriverModel) -> dict[str, bool]:
     return {f"{service}.{name}": is_on for service, name, is_on in driver.capabilities.switches()}
 
 
-def _unmet_requirements(model: ScenarioModel, flags: Flags) -> _Warnings:
+def unusable_settings(driver: DriverModel, store: Store, flags: Flags) -> dict[str, str]:
+    """Return a warning for each setting whose requirement is not met, by the setting's path."""
     # A flag that turns a capability off overrides the scenario on purpose, so it causes no warning.
-    available = _switches(model.driver) | {
-        name: True for name, is_on in flags.capabilities if is_on
+    available = _switches(driver) | {name: True for name, is_on in flags.capabilities if is_on}
+    available[_PROVIDER] = store.region.provider != GENERIC_PROVIDER
+    available["driver.reject_unknown_parameters"] = driver.reject_unknown_parameters
+    return {
+        setting: f"has no effect without {required[0]}"
+        for setting, required in _REQUIREMENTS.items()
+        if not any(available.get(name, True) for name in required)
     }
-    available[_PROVIDER] = model.cloud.provider != GENERIC_PROVIDER
-    available["driver.reject_unknown_parameters"] = model.driver.reject_unknown_parameters
-    for setting, required in _REQUIREMENTS.items():
-        if not any(available.get(name, True) for name in required):
-            for path in _paths_of_changed(model, *setting.split(".")):
-                yield path, f"has no effect without {required[0]}"
 
 
 def _paths_of_changed(value: object, key: str, *rest: str) -> Iterator[Path]:
@@ -109,10 +129,8 @@ def _added_capabilities(model: ScenarioModel, flags: Flags) -> _Warnings:
     for name, is_on in switches.items():
         if not is_on or inherited.get(name, True):
             continue
-        path, required = (
-            ("driver", "capabilities", *name.split(".")),
-            _CAPABILITY_REQUIREMENTS.get(name),
-        )
+        path = ("driver", "capabilities", *name.split("."))
+        required = _CAPABILITY_REQUIREMENTS.get(name)
         if required and not any(map(switches.get, required)):
             yield path, f"has no effect without {required[0]}"
         if name == "plugin.OFFLINE" and switches.get("plugin.ONLINE", True):

@@ -484,6 +484,7 @@ def test_set_transitions_changes_only_the_given_fields(server: SmallServer) -> N
 def test_set_quota_replaces_the_whole_rate_limit(server: SmallServer) -> None:
     server.call("Cloud.SetQuota", api="attach", quota={"max_ids": 5, "delay": "1m"})
     updated = server.data("Cloud.SetQuota", api="attach", quota={"burst": 2, "per_second": 0.5})
+    assert "removed max_ids, delay" in updated.pop("notices")[0]
     assert updated == {"name": "attach", "quota": {"burst": "2", "per_second": 0.5}}
     apis = {api.name: api for api in server.call("Cloud.ListApis").apis}
     assert tuple(apis) == API_NAMES

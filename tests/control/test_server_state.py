@@ -367,7 +367,7 @@ def test_command_line_flags_override_a_loaded_scenario(tmp_path: Path) -> None:
         ({"name": __file__}, "InvalidInput", 'name: unknown built-in scenario "/'),
         ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown built-in"),
         ({"name": "three-zone"}, "InvalidInput", 'did you mean "three-zones"?'),
-        ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: scenario: this key is required"),
+        ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: a: unknown key"),
         ({"yaml": "scenario: x\ncloud: 7"}, "ScenarioRefused", "scenario:2:1: cloud: 7 is not"),
         ({"yaml": "{" * 1000}, "ScenarioRefused", "scenario:1:"),
         ({"yaml": "a" * 34_000_000}, "ScenarioRefused", "the limit of 32 MiB"),

@@ -98,7 +98,7 @@ def test_zone_is_the_same_if_an_agent_brings_the_node():
 
 @pytest.mark.parametrize(
     ("template", "zones"),
-    [({}, ["z-a", "z-b", "z-c"]), ({"auto_join": None}, ["region-1a", "z-a", "z-b", "z-c"])],
+    [({}, ["z-a", "z-b", "z-c"]), ({"auto_join": None}, ["z-a", "z-b", "z-c"])],
 )
 def test_zones_of_the_template_exist_before_any_node(template, zones):
     driver = autoscaled(template)

@@ -32,7 +32,7 @@ def test_every_capability_can_be_switched_by_its_full_name(
 
 @pytest.mark.parametrize(
     "switch",
-    ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=onn", "GET_NODE_INFO=yes", "=on="],
+    ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=onn", "GET_NODE_INFO=2", "=on="],
 )
 def test_malformed_capability_switch_is_rejected(switch: str) -> None:
     with pytest.raises(CapabilityError, match=r"expected \[service\.\]NAME=on"):

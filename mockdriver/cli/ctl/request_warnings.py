@@ -8,7 +8,7 @@ import click
 
 from mockdriver.cli.ctl.field_help import OUTPUT_ONLY_FAULT_FIELDS
 from mockdriver.cli.ctl.requests import Data
-from mockdriver.message_text import printable
+from mockdriver.message_text import printable, quoted
 
 
 def before_call(rpc: str, data: Data) -> list[str]:
@@ -21,10 +21,20 @@ def before_call(rpc: str, data: Data) -> list[str]:
 
     if rpc in ("CreateFault", "UpdateFault"):
         fault = data.get("fault") or {}
+        if fault.get("times") in (0, "0"):
+            _print_notice(
+                "fault.times: 0 means no limit; to turn a fault off, set enabled to false"
+            )
         ignored = [name for name in OUTPUT_ONLY_FAULT_FIELDS if name in fault]
         return [
             *blank_warnings(fault, is_fault=True),
             *(f"{name} is output only and was ignored" for name in ignored),
+        ]
+    if rpc.startswith(("Add", "Change")):
+        return [
+            f"{name}: {quoted(items[0])} is read as one name; repeat {name}= for each one"
+            for name, items in data.items()
+            if isinstance(items, list) and len(items) == 1 and "," in items[0]
         ]
     if rpc in ("ListMounts", "GetTimeline"):
         return blank_warnings(data)
@@ -51,7 +61,7 @@ def after_call(request: Any, response: Any) -> list[str]:
     from mockdriver.client.warning_reporter import response_warnings  # noqa: PLC0415
 
     for notice in getattr(response, "notices", ()):
-        click.echo(f"notice: {printable(notice)}", err=True)
+        _print_notice(notice)
     warnings = response_warnings(response)
     if response.DESCRIPTOR.name == "Timeline":
         return [*warnings, *missing_events(response, request.limit)]
@@ -63,3 +73,7 @@ def after_call(request: Any, response: Any) -> list[str]:
     if is_list and response.total > len(response.calls):
         warnings.append(f"the result omits the oldest of {response.total} matching calls")
     return warnings
+
+
+def _print_notice(text: str) -> None:
+    click.echo(f"notice: {printable(text)}", err=True)

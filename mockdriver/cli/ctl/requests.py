@@ -42,7 +42,14 @@ def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) ->
     from google.protobuf.json_format import ParseDict, ParseError  # noqa: PLC0415 - keeps --help fast
 
     request = method.request_type.DESCRIPTOR
+    args = list(args)
     data = data_of(request, args, positional)
+    paths = (arg.partition("=")[0] for arg in args if "=" in arg and not arg.startswith("{"))
+    can_merge = method.name.startswith("Change") and "merge_maps" in request.fields_by_name
+    if can_merge and any(
+        "." in path and not path.startswith(("health.", "set_tags.")) for path in paths
+    ):
+        data.setdefault("merge_maps", True)  # `tags.owner=me` sets only that tag.
     try:
         return ParseDict(request_fields(request, data), method.request_type())
     except (ParseError, ValueError) as error:
@@ -122,8 +129,6 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
         if earlier is not None and not is_map(field):
             data[name] = [str(earlier)]
     if is_map(field) and rest:
-        if name not in data and "merge_maps" in request.fields_by_name:
-            data.setdefault("merge_maps", True)  # `tags.owner=me` sets only that tag.
         data.setdefault(name, {})[rest] = _parse_value(
             field.message_type.fields_by_name["value"], text
         )

@@ -133,6 +133,7 @@ REQUIRED_FIELDS = {
     "Cloud.Attach": {"disk": "d", "wait": True},
     "Cloud.Detach": {"disk": "d", "wait": True},
     "Cloud.SetQuota": {"api": "attach"},
+    "Cloud.ChangeInstanceType": {"merge_maps": True},
 }
 REQUEST_FIELDS = [
     pytest.param(name, path, type_, id=f"{name}.{dotted(path)}")
@@ -175,7 +176,7 @@ def test_ctl_and_scenario_create_the_same_resources():
     [
         (["d", "size_gib=1_0"], {"id": "d", "size_gib": 10}),
         (["d", "boot=null"], {"id": "d"}),
-        (['{"sizeGib": 3, "size_bytes": null, "tags": null}'], {"size_gib": 3}),
+        (['{"sizeGib": 3, "size_bytes": null, "tags": null}'], {"size_gib": 3, "no_tags": True}),
         (['{"sizeGib": "3Gi"}'], {"size_gib": 3}),
         (["0x10", "tags.a=10Gi", "zone=yes"], {"id": "0x10", "tags": {"a": "10Gi"}, "zone": "yes"}),
     ],
