@@ -1,0 +1,118 @@
+"""A resource gets the same zone, type and limits whether it is declared, added or created."""
+
+import pytest
+
+from mockdriver.scenario.flags import Flags
+from mockdriver.scenario.loader import load, loads
+from mockdriver.validation.errors import ScenarioErrors
+from tests.control.small_server import SmallServer
+from tests.settings.probes import (
+    control,
+    create,
+    field,
+    label,
+    labels,
+    observe,
+    publish,
+    then,
+    volume,
+)
+
+IN_C = "projects/p/zones/us-central1-c/instances/n"
+LIMITED = (
+    "default_disk_type: ssd, disk_types: {ssd: {}}, "
+    "instance_types: {t: {disk_types: {ssd: 1}}}, disks: [{id: v, type: ssd}]"
+)
+GCP = "provider: gcp, disks: [{id: v, type: pd-standard}]"
+E2 = GCP + ", instances: {id: a, type: e2-medium, published: 15}"
+FULL = "RESOURCE_EXHAUSTED"
+
+region = field(control("Cloud.GetCloud"), lambda cloud: cloud.region)
+
+
+def after(rpc, probe, **fields):
+    return then(control(f"Cloud.{rpc}", **fields), probe)
+
+
+def hyperdisks(name):
+    return field(
+        control("Cloud.GetInstanceType", name=name),
+        lambda type_: type_.disk_types["hyperdisk-balanced"],
+    )
+
+
+@pytest.mark.parametrize(
+    ("cloud", "probe", "expected"),
+    [
+        ("provider: aws, instances: {zone: eu-west-2b}", region, "eu-west-2"),
+        ("provider: aws, zones: [us-west-2-lax-1a]", region, "us-west-2"),
+        ("provider: aws, region: us-east-1, zones: [eu-west-2b]", region, "us-east-1"),
+        ("provider: gcp, instance_template: {zones: europe-west4-a}", region, "europe-west4"),
+        ("provider: azure, default_zone: westus2-1", region, "westus2"),
+        ("provider: azure, default_zone: zone-1", region, "eastus"),
+        ("provider: alibaba, zones: [cn-beijing-h]", region, "cn-beijing"),
+        ("provider: aws, instances: {id: a, zone: eu-west-2b}, disks: [v]", publish(), "OK"),
+        (f"provider: gcp, instances: {{id: {IN_C}}}", label("zone", IN_C), "us-central1-c"),
+        (f"provider: gcp, instances: {{id: {IN_C}}}, disks: [v]", publish(node=IN_C), "OK"),
+        (
+            f"provider: gcp, instances: {{id: {IN_C}, zone: us-central1-a}}",
+            label("zone", IN_C),
+            "us-central1-a",
+        ),
+        (f"provider: gcp, zones: [z], instances: {{id: {IN_C}}}", label("zone", IN_C), "z"),
+        ("provider: gcp", after("AddInstance", label("zone", IN_C), id=IN_C), "us-central1-c"),
+        ("instance_template: {zones: [z1, z2]}", labels(create()), ["z1"]),
+        ("instance_template: {zones: [z1, z2]}, disks: [v]", labels(volume()), ["z1"]),
+        ("provider: aws, instance_template: {zones: us-east-1b}", labels(create()), ["us-east-1b"]),
+        ("instances: {id: a, zone: z1}", after("AddDisk", publish(), id="v"), "OK"),
+        (LIMITED + ", instances: {id: a, type: t, published: 1}", publish(), FULL),
+        (LIMITED + ", instances: {id: a, type: t, published: 3}", publish(), FULL),
+        (LIMITED + ", instances: {id: a, type: t, attached: 1}", publish(), "OK"),
+        (LIMITED, after("AddInstance", publish(), id="a", type="t", published=["p"]), FULL),
+        (
+            LIMITED + ", instances: {id: a, type: t}",
+            after("Attach", publish(), instance="a", disk="p", published=True),
+            FULL,
+        ),
+        (GCP + ", instances: {id: a, type: n4-standard-4, published: [p]}", publish("p"), "OK"),
+        (E2, publish(), FULL),
+        (E2 + ", instance_types: {e2-medium: {slots: 20}}", publish(), "OK"),
+        (E2, after("ChangeInstanceType", publish(), name="e2-medium", no_slots=True), "OK"),
+        (GCP, hyperdisks("c3-standard-8"), 15),
+        (GCP, hyperdisks("c3d-standard-30"), 31),
+        (GCP, hyperdisks("h3-standard-88"), 7),
+        (GCP, hyperdisks("a3-ultragpu-8g"), 127),
+    ],
+)
+def test_derived_value_also_survives_an_export(cloud, probe, expected):
+    server = SmallServer(f"cloud: {{{cloud}}}")
+    exported = SmallServer(server.call("State.ExportScenario").yaml)
+    assert observe(probe, server) == observe(probe, exported) == expected
+
+
+@pytest.mark.parametrize(
+    ("provider", "typed", "real"),
+    [
+        ("aws", "M7i.24xlarge", "m7i.24xlarge"),
+        ("aws", "m7i-flex-large", "m7i-flex.large"),
+        ("gcp", "n2_standard_8", "n2-standard-8"),
+        ("azure", "Standard D4s v3", "Standard_D4s_v3"),
+    ],
+)
+def test_suggestion_is_the_same_instance_type(provider, typed, real):
+    with pytest.raises(ScenarioErrors, match=f'did you mean "{real}"'):
+        loads(f"cloud: {{provider: {provider}, instances: {{type: {typed}}}}}")
+
+
+def test_attach_limit_leaves_all_slots_to_volumes():
+    store = loads("cloud: {provider: aws, instances: {id: a}}", flags=Flags(3)).start.store
+    instance = store.instances["a"]
+    assert (store.type_of(instance).slots, store.slot_users(instance)) == (3, 0)
+
+
+@pytest.mark.parametrize("name", ["kep-6011-example", "gpu-uses-a-slot"])
+def test_attach_limit_conflicts_with_the_limits_of_a_scenario(name):
+    with pytest.raises(
+        ScenarioErrors, match=r"--attach-limit and set cloud\.instance_types.*slots"
+    ):
+        load(name, Flags(3))

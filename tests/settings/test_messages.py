@@ -1,0 +1,156 @@
+"""A setting without effect gets a warning, and a documented trap gets a notice."""
+
+import json
+
+import pytest
+
+from mockdriver.cli.ctl.request_warnings import before_call
+from mockdriver.scenario.flags import Flags
+from mockdriver.scenario.loader import loads
+from mockdriver.story import load as stories
+from mockdriver.testing import start
+from tests.settings.interfaces import ctl, scenario, send, server_with
+from tests.settings.table import AWS, BUCKET, FAULT, GROUP, KEYS, RACK
+
+EBS = AWS | {"driver.provider_capabilities": True}
+ZONE_KEY = "topology.mock.csi.example.com/zone"
+FIRST = {"rpc": "Probe", "code": "INTERNAL", "calls": "1"}
+SECOND = FIRST | {"calls": "2"}
+NO_TOPOLOGY = {"driver.capabilities.plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS": False}
+
+
+def messages_of(settings):
+    """Return the warnings and the notices that a test gets, from a started or a reused server."""
+    reused = server_with()
+    reused.call("State.Reset", next_test={"scenario": {"yaml": json.dumps(scenario(settings))}})
+    response = server_with(settings).call("State.GetServer")
+    assert reused.call("State.GetServer") == response
+    return list(response.scenario_warnings), list(response.scenario_notices)
+
+
+@pytest.mark.parametrize(
+    ("settings", "text"),
+    [
+        ({"cloud.provider_rate_limits": True}, "provider_rate_limits: has no effect without"),
+        (NO_TOPOLOGY | {"cloud.instances.1.topology": RACK}, "[1].topology: has no effect"),
+        (EBS | {"cloud.disks.0.health": {"Slow": "DEGRADED"}}, "health: has no effect"),
+        (
+            EBS | {"driver.capabilities.controller.LIST_VOLUMES_PUBLISHED_NODES": True},
+            "without controller.LIST_VOLUMES",
+        ),
+        (
+            KEYS | {"driver.topology_keys.instance": "x.io/n", "cloud.instances.0.id": "a/b"},
+            "driver.topology_keys.instance",
+        ),
+        ({"cloud.instances.0.topology": {ZONE_KEY: "z2"}}, '"z2" is ignored'),
+        (GROUP | {"cloud.instances.0.topology": {"rack": "r{n}"}}, "{n} is not replaced"),
+        (GROUP | {"cloud.instances.0.zones": ["z1", "z2", "z3"]}, 'too low to reach "z3"'),
+        ({"cloud.instances.0.boot_disk": "{node}-boot"}, "{node} is not replaced"),
+        ({"cloud.instance_template.topology": {"host": "{node}"}}, "{node} is not replaced"),
+        ({"cloud.instances.0.id": "p/zones/z2/instances/a"}, 'names the zone "z2"'),
+        (AWS | {"cloud.region": "us-east-1", "cloud.disks.0.zone": "eu-west-2a"}, "not in the"),
+        ({"cloud.instance_types.t": {"gpus": 1}}, "gpus: has no effect without slots"),
+        (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
+        ({"cloud.disks.0.replica_zones": ["z1"]}, "the disk is zonal"),
+        ({"cloud.disks.0.type": "wide", "cloud.instances.1.zone": "z1"}, "only one zone"),
+        ({"cloud.disks.0.boot": True, "cloud.disks.0.max_attachments": 2}, "on a boot disk"),
+        ({"cloud.snapshots.0.zones": ["z9"]}, 'unknown zone "z9"'),
+        (FAULT | {"faults.0.seed": 1}, "seed: has no effect"),
+        (FAULT | {"faults.0.node_id": ""}, "node_id: is blank"),
+        ({"faults": [FIRST, SECOND]}, "faults[1].calls: does not count"),
+    ],
+)
+def test_unused_setting_warns(settings, text):
+    [warning], _ = messages_of(settings)
+    assert text in warning
+
+
+@pytest.mark.parametrize(
+    ("settings", "text"),
+    [
+        ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
+        ({"cloud.one_operation_per_instance": True}, "until transitions"),
+        ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed disk"),
+        ({"cloud": {"disk_type_parameter": "sku"}}, "without disk_types"),
+        (
+            {"cloud": {"provider": "aws", "instance_types": {"m7i.xlarge": {"slots": 8}}}},
+            "share_slots: defaults to true",
+        ),
+        ({"cloud.instance_types.t.gpus": 10, "cloud.instances.1.type": None}, "10 of 9 slots"),
+        (FAULT | {"faults.0.node_id": "later"}, 'unknown node "later"'),
+    ],
+)
+def test_setting_that_works_as_documented_gets_only_a_notice(settings, text):
+    warnings, [notice] = messages_of(settings)
+    assert warnings == []
+    assert text in notice
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"faults": [SECOND, FIRST]},
+        {"faults": [FIRST | {"rpc": "NodeGetInfo"}, SECOND]},
+        {"cloud.instances.0.topology": {ZONE_KEY: "z1"}},
+        {"driver.capabilities.controller.LIST_VOLUMES": False},
+        {"driver.capabilities.plugin": {"OFFLINE": True, "ONLINE": False}},
+        {"driver.provider_capabilities": True, "cloud": {"provider": "azure"}},
+    ],
+)
+def test_consistent_settings_get_no_message(settings):
+    assert messages_of(settings) == ([], [])
+
+
+@pytest.mark.parametrize(("settings", "is_on"), [(KEYS | NO_TOPOLOGY, True), (KEYS, False)])
+def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
+    flags = Flags(capabilities=(("plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS", is_on),))
+    assert loads(json.dumps(scenario(settings)), flags=flags).warnings == ()
+
+
+@pytest.mark.parametrize(
+    ("given", "rpc", "fields", "kind", "text"),
+    [
+        ({}, "ChangeInstance", {"id": "a", "topology": {ZONE_KEY: "z2"}}, "warnings", "is ignored"),
+        ({}, "AddDiskSnapshot", {"id": "x", "disk": "v", "zones": "z9"}, "warnings", '"z9"'),
+        ({"faults": [FIRST]}, "CreateFault", SECOND, "warnings", "fault.calls"),
+        (EBS, "ChangeDisk", {"id": "v", "health.Slow": "DEGRADED"}, "warnings", "has no effect"),
+        (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
+        (AWS, "AddInstanceType", {"name": "m7i.xlarge", "slots": 8}, "notices", "share_slots"),
+        (AWS, "AddDisk", {"id": "x"}, "notices", "there is no instance"),
+        ({"cloud.provider": "azure"}, "AddDiskType", {"name": "Premium_ZRS"}, "notices", "had 3"),
+        ({}, "ChangeCloudSettings", {"one_operation_per_instance": 1}, "notices", "transitions"),
+        (
+            AWS | {"cloud.instance_template.zones": ["us-east-1d"]},
+            "RemoveZone",
+            {"name": "us-east-1d"},
+            "notices",
+            "adds this zone again",
+        ),
+    ],
+)
+def test_request_gets_a_message(given, rpc, fields, kind, text):
+    [response] = send(server_with(given), ctl, rpc, fields)
+    [message] = getattr(response, kind)
+    assert text in message
+    assert not getattr(response, "notices" if kind == "warnings" else "warnings", ())
+
+
+def test_ctl_explains_a_zero_limit_and_a_comma(capsys):
+    assert before_call("CreateFault", {"fault": {"times": "0"}}) == []
+    assert "notice: fault.times: 0 means no limit" in capsys.readouterr().err
+    [warning] = before_call("AddInstance", {"attached": ["a,b"]})
+    assert '"a,b" is read as one name' in warning
+
+
+def test_check_points_out_an_instance_that_omits_its_type():
+    text = "cloud: {instance_types: {t: {slots: 1}}, instances: [{id: a}, {id: b, type: null}]}"
+    assert [notice.path for notice in stories.loads(text).notices] == ["cloud.instances[0]"]
+
+
+def test_state_file_that_overrides_an_edit_gets_a_notice(tmp_path):
+    file = tmp_path / "scenario.yaml"
+    file.write_text("cloud: {instance_types: {t: {slots: 1}}}")
+    with start(file, serve_options=["--state", tmp_path / "state"], strict=True) as driver:
+        file.write_text("cloud: {instance_types: {t: {slots: 2}}}")
+        driver.restart()
+        assert "overrides cloud.instance_types; --reset-state" in driver.log
