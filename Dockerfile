@@ -23,6 +23,8 @@ RUN /opt/build/bin/python -m pip --python /opt/mockdriver install --no-cache-dir
 FROM $BASE AS driver
 # `--node-mounts bind` uses these to format ext4 and xfs volumes.
 RUN apt-get update && apt-get install --yes --no-install-recommends e2fsprogs xfsprogs && rm -r /var/lib/apt/lists
+# A new volume gets the mode of this directory. It must be writable with any --user.
+RUN mkdir -m 1777 /run/mockdriver
 COPY --from=build /opt/mockdriver /opt/mockdriver
 USER 65532:65532
 ENV PATH=/opt/mockdriver/bin:$PATH

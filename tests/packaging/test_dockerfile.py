@@ -32,6 +32,18 @@ def test_final_stage_runs_as_non_root_without_pip() -> None:
     assert f"CSI_ENDPOINT=unix://{directory}/csi.sock" in arguments_of(final, "ENV")
 
 
+def test_any_user_can_write_to_a_new_volume(tmp_path) -> None:
+    final, volume = stages()[1], tmp_path / "volume"
+    (directory,) = arguments_of(final, "VOLUME")
+    before_user = final[: [instruction.name for instruction in final].index("USER")]
+
+    for command in arguments_of(before_user, "RUN"):
+        if directory in command:
+            subprocess.run(["sh", "-ec", command.replace(directory, str(volume))], check=True)
+
+    assert volume.stat().st_mode & 0o7777 == 0o1777
+
+
 def test_documented_container_runs_as_the_owner_of_its_socket_directory(tmp_path) -> None:
     (block,) = [block for block in blocks_of("docs/install.md") if "docker run" in block.text]
     script = f'docker() {{ printf "%s\\n" "$@"; }}\n{block.text}'
