@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
+import os
 import time
 from pathlib import Path
 from typing import Any
@@ -62,14 +64,26 @@ class CsiPlugin:
         )
 
     async def wait_for_name(self) -> None:
+        """Wait until the driver reports its name, and log each new reason why it does not."""
+        logged = ""
         while True:
             try:
-                if name := (await self._call("Identity", "GetPluginInfo")).name:
-                    self.name = name
+                # A call that waited for the connection would report only its own timeout.
+                info = await self._call("Identity", "GetPluginInfo", wait_for_ready=False)
+                if info.name:
+                    self.name = info.name
                     return
-                log.warning("Waiting for the CSI driver: GetPluginInfo returned an empty name")
+                reason = "GetPluginInfo returned an empty name"
             except LookupFailed as error:
-                log.warning("Waiting for the CSI driver: %s", error)
+                reason = str(error)
+            if os.strerror(errno.EACCES) in reason:
+                reason += (
+                    f". This sidecar runs as user {os.geteuid()}, which cannot use the socket. "
+                    "Set its securityContext.runAsUser to the driver's user, such as 0 for root."
+                )
+            if reason != logged:
+                log.warning("Waiting for the CSI driver: %s", reason)
+                logged = reason
             await asyncio.sleep(1)
 
     async def node_info(self, node_id: str) -> csi_pb2.ControllerGetNodeInfoResponse:
@@ -99,13 +113,15 @@ class CsiPlugin:
                 raise LookupFailed(f"the driver does not advertise the capability {name}")
         self._capabilities_checked = True
 
-    async def _call(self, service: str, rpc: str, **fields: str) -> Any:
+    async def _call(
+        self, service: str, rpc: str, *, wait_for_ready: bool = True, **fields: str
+    ) -> Any:
         method = f"/csi.v1.{service}/{rpc}"
         request = getattr(csi_pb2, f"{rpc}Request")(**fields).SerializeToString()
         code, started = grpc.StatusCode.OK, time.monotonic()
         try:
             response: bytes = await self._channel.unary_unary(method)(
-                request, timeout=self._timeout, wait_for_ready=True
+                request, timeout=self._timeout, wait_for_ready=wait_for_ready
             )
             return getattr(csi_pb2, f"{rpc}Response").FromString(response)
         except grpc.aio.AioRpcError as error:

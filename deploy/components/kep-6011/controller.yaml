@@ -30,6 +30,8 @@ spec:
           resources:
             requests: {cpu: 10m, memory: 96Mi}
           securityContext:
+            # This container must run as the driver's user, which owns the socket. Here the pod sets
+            # that user. Next to a driver that runs as root, add `runAsUser: 0`.
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
