@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -161,8 +162,9 @@ def _describe(error: Exception) -> str:
 async def _create_client(kubeconfig: str | None) -> _Client:
     # An invalid --kubeconfig must not fall back to the pod's token.
     account = "" if kubeconfig else str(_SERVICE_ACCOUNT)
+    files = _with_resolved_plugins(kubeconfig or os.environ.get("KUBECONFIG", "~/.kube/config"))
     # kr8s.asyncio.api() would return a shared instance.
-    api = kr8s.asyncio.Api(bypass_factory=True, kubeconfig=kubeconfig, serviceaccount=account)
+    api = kr8s.asyncio.Api(bypass_factory=True, kubeconfig=files, serviceaccount=account)
     auth: Any = api.auth
     await auth.reauthenticate()
     token_file = _token_file(auth)
@@ -178,6 +180,28 @@ async def _create_client(kubeconfig: str | None) -> _Client:
         follow_redirects=True,
     )
     return _Client(http, auth.tls_server_name, token, token_file)
+
+
+def _with_resolved_plugins(files: str) -> str:
+    """Make a credential plugin such as `./login` relative to its kubeconfig, as client-go does.
+
+    kr8s would look in the working directory. `files` is a list like KUBECONFIG. The result adds a
+    temporary kubeconfig to it, which overrides the users that have such a plugin.
+    """
+    users = []
+    for path in (Path(name).expanduser() for name in files.split(os.pathsep)):
+        config = yaml.safe_load(path.read_bytes()) if path.is_file() else None
+        for user in (config or {}).get("users") or ():
+            match user:
+                case {"user": {"exec": {"command": str(command)} as plugin}}:
+                    if "/" in command and not command.startswith("/"):
+                        plugin["command"] = str(path.absolute().parent / command)
+                        users.append(user)
+    if not users:
+        return files
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", delete=False) as override:
+        yaml.safe_dump({"users": users, "clusters": [], "contexts": []}, override)
+    return files + os.pathsep + override.name
 
 
 def _token_file(auth: Any) -> Path | None:

@@ -110,6 +110,18 @@ def test_failed_credential_renewal_is_logged_and_retried(server, tmp_path, caplo
     assert "the credential plugin failed" in caplog.text
 
 
+def test_plugin_path_is_relative_to_the_kubeconfig(server, tmp_path):
+    (tmp_path / "login").symlink_to("/bin/sh")
+    user = plugin(f"echo '{credential('old')}'")
+    user["exec"]["command"] = "./login"
+
+    async def request():
+        async with server.session(user) as session:
+            return await status(session)
+
+    assert asyncio.run(request()) == 200
+
+
 def test_rotated_token_file_is_used_before_the_old_token_is_rejected(server, tmp_path):
     file = tmp_path / "token"
     file.write_text("old\n")
