@@ -165,7 +165,12 @@ def require_mounts() -> None:
             "bind mode requires root with CAP_SYS_ADMIN (`privileged: true` in a container)"
         ) from None
     except OSError as error:
-        raise CannotMount(f"bind mode requires Linux 5.12 or newer: {error.strerror}") from None
+        reason = {
+            errno.ENOSYS: "requires Linux 5.12 or newer",
+            # The kernel refuses the probe there, because it would uncover what other mounts hide.
+            errno.EINVAL: "does not work in a user namespace, such as a rootless container's",
+        }.get(error.errno or 0, "cannot create a mount")
+        raise CannotMount(f"bind mode {reason}: {error.strerror}") from None
 
 
 def volume_directories(directory: Path) -> list[Path]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import subprocess
 import sys
@@ -11,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from mockdriver.mounts import mount_api
+from mockdriver.mounts.volume_mounts import CannotMount, require_mounts
 from tests.packaging.tree import ROOT
 
 NOBODY = 65_534
@@ -110,3 +113,21 @@ def test_bind_mode_fails_to_start_without_privileges(
         )
     )
     assert list((directory / "pods").iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("number", "reason"),
+    [
+        (errno.ENOSYS, "requires Linux 5.12"),
+        (errno.EINVAL, "does not work in a user namespace"),
+        (errno.ENOSPC, "cannot create a mount: No space"),
+    ],
+)
+def test_bind_mode_says_why_the_kernel_refuses_a_mount(monkeypatch, number, reason):
+    def refuse(*arguments):
+        raise OSError(number, os.strerror(number))
+
+    monkeypatch.setattr(mount_api, "call", refuse)
+
+    with pytest.raises(CannotMount, match=reason):
+        require_mounts()
