@@ -22,7 +22,8 @@ _ALWAYS_OFF = ("NODE_INFO_FROM_CONTROLLER", "GET_NODE_INFO", "VOLUME_MOUNT_GROUP
 _SWITCHED = {
     "attach": ("PUBLISH_UNPUBLISH_VOLUME", "PUBLISH_READONLY", "LIST_VOLUMES_PUBLISHED_NODES"),
     "topology": ("VOLUME_ACCESSIBILITY_CONSTRAINTS", "SNAPSHOT_ACCESSIBILITY_CONSTRAINTS"),
-    "expand": ("node.EXPAND_VOLUME",),
+    # Despite its name, hostpath's --node-expand-required switches all expansion.
+    "expand": ("controller.EXPAND_VOLUME", "node.EXPAND_VOLUME", "ONLINE"),
 }
 _BOOLEAN = {"type": bool, "is_flag": False, "flag_value": True}
 
@@ -39,7 +40,7 @@ def _flag(name: str, *names: str, **settings: Any) -> Callable[[Any], Any]:
 @_flag("attach-limit", type=click.IntRange(0), default=0, help="The node's slots. 0 is unlimited.")
 @_flag("enable-attach", "attach", default=False, help="Require an attach step.", **_BOOLEAN)
 @_flag("enable-topology", "topology", default=True, help="Report a topology.", **_BOOLEAN)
-@_flag("node-expand-required", "expand", default=True, help="Expand on the node too.", **_BOOLEAN)
+@_flag("node-expand-required", "expand", default=True, help="Support expansion.", **_BOOLEAN)
 @_flag("proxy-endpoint", help="Only relay the socket to a mock that connects to tcp://:PORT.")
 @_flag("statedir", expose_value=False, help="Ignored. The state is in memory.")
 @verbosity_option

@@ -57,6 +57,7 @@ def test_hints_are_documented_and_name_real_capabilities():
         (["-enable-topology=false"], "VOLUME_ACCESSIBILITY_CONSTRAINTS", True),
         (["--node-expand-required=true"], "node.EXPAND_VOLUME", False),
         (["--node-expand-required=false"], "node.EXPAND_VOLUME", True),
+        (["--node-expand-required=false"], "controller.EXPAND_VOLUME", True),
     ],
 )
 def test_csimock_flags_switch_capabilities(monkeypatch, flags, capability, is_off):
