@@ -2,7 +2,11 @@
 # It passes actionlint, but it has not run on GitHub. The step "Explore" has run on Debian 12.
 name: mockdriver
 
-on: pull_request
+on:
+  pull_request:
+  # Pull requests cannot read each other's caches, but they can read that of the default branch.
+  push:
+    branches: [main, master]
 
 permissions:
   contents: read
@@ -27,9 +31,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # Kubernetes, the pinned sidecars and the API proxy.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .mockdriver/.cache
           key: mockdriver-${{ runner.os }}-${{ runner.arch }}-${{ env.MOCKDRIVER_COMMIT }}
@@ -50,7 +54,7 @@ jobs:
           esac
           exit $code
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: findings
           path: findings

@@ -30,13 +30,13 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: pip install ./.mockdriver
       - run: go mod edit -replace example.com/mockdriver=./.mockdriver/go
       - run: make test
       - run: make explore
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: findings
           path: findings
