@@ -1,4 +1,5 @@
 # kind.yaml with the KEP-6011 feature gate. It needs a node image of Kubernetes 1.38 or later.
+# If Docker Desktop reports "Mounts denied", change each hostPath to one directory that it shares.
 apiVersion: kind.x-k8s.io/v1alpha4
 kind: Cluster
 featureGates:
