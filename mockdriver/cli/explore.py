@@ -355,7 +355,7 @@ def _explore(options: _Options) -> int:
     observations = [item for report in reports for item in report.observations()]
     stale = stale_entries.review(plan.known, reports, explorations.tests, options.custom_kind)
     if not options.write_known:
-        stale.warnings.extend(stale.moves)
+        stale.warnings.extend(dict.fromkeys(stale.moves))
     _print_reports(reports, stale, error, options.format, reproduce)
     cases = [case for report in reports for case in output.junit_cases(report, reproduce)]
     cases += [junit.Case("exploration", "error", error)] if error else []

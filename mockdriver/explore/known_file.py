@@ -71,22 +71,34 @@ def update(path: Path, workload: str, observations: Sequence[Observation]) -> Ch
     with _locked(path.parent):
         text = _text(path) if path.exists() else ""
         lines, items = text.splitlines(keepends=True), _parse(text, path)
-        outdated = KnownFindings([item.entry for item in items], workload).outdated(observations)
-        kept, remainders, removed = [], [], []
+        known = KnownFindings([item.entry for item in items], workload)
+        stale_faults = _stale_faults(known, observations)
+        kept, remainders, removed = [], [], 0
         for item in items:
-            gone = [old for old in outdated if old.entry is item.entry]
+            gone = stale_faults.get(id(item.entry))
             if not gone or _is_annotated(item, lines):
                 kept.append(item)
                 continue
-            removed += gone
-            faults = [name for name in item.entry.faults if all(name != old.fault for old in gone)]
+            removed += len(gone)
+            faults = [name for name in item.entry.faults if name not in gone]
             if faults:
                 remainders.append(item.entry.model_copy(update={"faults": tuple(faults)}))
         entries = [*(item.entry for item in kept), *remainders]
         added = KnownFindings(entries, workload).missing_entries(observations)
         if added or removed or not path.exists():
             _replace(path, _edited(lines or [_HEADER], items, kept, [*remainders, *added], path))
-    return Changes(sum(len(entry.faults) for entry in added), len(removed))
+    return Changes(sum(len(entry.faults) for entry in added), removed)
+
+
+def _stale_faults(known: KnownFindings, runs: Sequence[Observation]) -> dict[int, set[str]]:
+    """Return the faults to remove from each entry, by its `id`, because two entries can be equal.
+
+    The problems that still occur under these faults then get new entries.
+    """
+    faults: dict[int, set[str]] = {}
+    for item in (*known.outdated(runs), *known.too_broad(runs), *known.moved(runs)):
+        faults.setdefault(id(item.entry), set()).add(item.fault)
+    return faults
 
 
 def _is_annotated(item: _Item, lines: Sequence[str]) -> bool:
@@ -110,7 +122,7 @@ def _edited(
     Raises ScenarioErrors if that would lose a comment or change an entry.
     """
     newline = "\r\n" if lines[0].endswith("\r\n") else "\n"
-    dropped = {index for item in items if item not in kept for index in item.lines}
+    dropped = {index for item in set(items) - set(kept) for index in item.lines}
     dropped |= {index - 1 for index in dropped if not lines[index - 1].strip()}
     text = "".join(line for index, line in enumerate(lines) if index not in dropped)
     body, ending = _DOCUMENT_END.split(text if text.endswith("\n") else text + newline, maxsplit=1)

@@ -1,11 +1,19 @@
-"""Decides which problems of a run are already known. `known_file` reads and writes the entries."""
+"""Decides which problems of a run are already known. `known_file` reads and writes the entries.
+
+An entry can name a problem in three ways:
+
+* "violation teardown-order at DeleteVolume" allows any number of them, at that RPC only.
+* "leak CreateVolume", or any other name without "at", allows one. Listing it twice allows two.
+* "warning no-deadline", or another optional check without "at", allows any number at any RPC,
+  because that is what it means in the files of release 0.4.0.
+"""
 
 from __future__ import annotations
 
 import glob
 import re
-from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import Annotated, Any, NamedTuple
 
@@ -13,10 +21,13 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from mockdriver.explore.kinds import run_name
 from mockdriver.explore.problems import Category, Problem
+from mockdriver.journal.violations import OptionalCheck
 from mockdriver.validation.errors import not_allowed, unknown_name
 
 _WILDCARD = "*"
 _FAULT = re.compile(r"[^\s:]+:[0-9]+:[^\s:]+")
+_AT = " at "
+_OPTIONAL_WARNINGS = frozenset(str(Problem(Category.WARNING, check)) for check in OptionalCheck)
 
 
 def _as_list(value: Any) -> Any:
@@ -35,16 +46,18 @@ def _problem(text: str) -> str:
     category, *subject = text.split() or [""]
     if category not in list(Category):
         raise ValueError(unknown_name("kind of problem", category, list(Category)))
-    if len(subject) > 1:
-        raise ValueError(not_allowed(text, 'one problem, such as "leak CreateVolume"'))
-    return " ".join([category, *subject])
+    match category, subject:
+        case (_, [] | [_]) | (Category.VIOLATION | Category.WARNING, [_, "at", _]):
+            return " ".join([category, *subject])
+    expected = 'one problem, such as "leak CreateVolume" or "warning no-deadline at DeleteVolume"'
+    raise ValueError(not_allowed(text, expected))
 
 
 _OneOrMore = (BeforeValidator(_as_list), Field(min_length=1))
 
 
 class Entry(BaseModel):
-    """Problems that may occur under any of `faults`. A problem is listed once for each time."""
+    """Problems that may occur under any of `faults`."""
 
     model_config = ConfigDict(extra="forbid", frozen=True)
 
@@ -97,54 +110,100 @@ class KnownFindings:
 
     def __init__(self, entries: Iterable[Entry] = (), workload: str = "") -> None:
         self.workload = workload
-        self.all_entries = [entry for entry in entries if matches(entry.workload, workload)]
+        applicable = (entry for entry in entries if matches(entry.workload, workload))
+        self.all_entries = sorted(applicable, key=_breadth)
+        self._exact: dict[tuple[str, str], list[int]] = defaultdict(list)
+        """The indexes of the entries that name each test and fault without a wildcard."""
+        self._patterns: dict[str, list[tuple[int, str]]] = defaultdict(list)
+        """The other faults with the indexes of their entries, by test, or by * for a pattern."""
+        for index, entry in enumerate(self.all_entries):
+            for fault in entry.faults:
+                if _WILDCARD in entry.test:
+                    self._patterns[_WILDCARD].append((index, fault))
+                elif _WILDCARD in fault:
+                    self._patterns[entry.test].append((index, fault))
+                else:
+                    self._exact[entry.test, fault].append(index)
 
     def entries(self, run: RunName) -> list[Entry]:
-        return [entry for entry in self.all_entries if _selects(entry, entry.faults, run)]
+        return [self.all_entries[index] for index in self._matching(run)]
 
     def new_problems(self, run: RunName, problems: Sequence[Problem]) -> list[Problem]:
         """Return the problems that the entries do not allow. Several entries add up."""
-        allowed = Counter(text for entry in self.entries(run) for text in entry.problems)
-        new = []
-        for problem in problems:
-            allowed[str(problem)] -= 1
-            if allowed[str(problem)] < 0:
-                new.append(problem)
-        return new
+        allowed = [name for entry in self.entries(run) for name in entry.problems]
+        # A CO that never sets a deadline also omits it in the extra calls that a fault causes.
+        for entry in self.entries(run._replace(stable_fault=run_name(None))):
+            if not entry.intermittent:
+                allowed += [n for n in entry.problems if without_rpc(n) in _OPTIONAL_WARNINGS]
+        return _excuse(problems, allowed).remaining
 
     def unused(self, observations: Sequence[Observation]) -> list[Outdated]:
-        """Return the allowance that no run needed, for each fault of an entry that was run.
+        """Return the problems that an entry allows but no run had, for each fault that was run.
 
         A problem uses only one entry, the most specific, so a duplicate remains unused.
         """
-        unused = []
-        runs = [(item.name, Counter(map(str, item.problems))) for item in observations]
-        for entry in sorted(self.all_entries, key=lambda e: (e.intermittent, e.has_wildcard)):
-            allowed = Counter(entry.problems)
-            for fault in entry.faults:
-                found = [left for name, left in runs if _selects(entry, [fault], name)]
-                if found and (spare := allowed - _most(left.elements() for left in found)):
-                    unused.append(Outdated(entry, fault, list(spare.elements())))
-            runs = [
-                (name, left - allowed if _selects(entry, entry.faults, name) else left)
-                for name, left in runs
-            ]
-        return unused
-
-    def outdated(self, observations: Sequence[Observation]) -> list[Outdated]:
-        """Return the unused allowance that no other run or workload can be expected to need."""
+        spare: dict[tuple[int, str], Counter[str]] = {}
+        for run in observations:
+            problems = run.problems
+            for index, faults in self._matching(run.name).items():
+                problems, unused = _excuse(problems, self.all_entries[index].problems)
+                for fault in faults:
+                    spare[index, fault] = spare.get((index, fault), unused) & unused
         return [
-            item
-            for item in self.unused(observations)
-            if not item.entry.intermittent and item.entry.workload == self.workload
+            Outdated(entry, fault, list(names.elements()))
+            for index, entry in enumerate(self.all_entries)
+            for fault in entry.faults
+            if (names := spare.get((index, fault)))
         ]
 
+    def must_occur(self, entry: Entry) -> bool:
+        """Return false if an entry may be needed only by another run or another workload."""
+        return not entry.intermittent and entry.workload == self.workload
+
+    def outdated(self, observations: Sequence[Observation]) -> list[Outdated]:
+        return [item for item in self.unused(observations) if self.must_occur(item.entry)]
+
+    def too_broad(self, observations: Sequence[Observation]) -> list[Outdated]:
+        """Return the violations and warnings that occurred, but whose entry names no RPC."""
+        return [
+            Outdated(entry, run.name.stable_fault, [str(problem)])
+            for run in observations
+            if run.is_finding
+            for entry in filter(self.must_occur, self.entries(run.name))
+            for problem in set(run.problems)
+            if problem.rpc and str(problem) in entry.problems
+        ]
+
+    def moved(self, observations: Sequence[Observation]) -> list[Outdated]:
+        """Return the unused faults whose problems are now a reproducible finding at another call.
+
+        Such an entry would hide a new bug at its old position, even if it is intermittent.
+        """
+
+        def key(test: str, fault: str, problems: Iterable[str]) -> object:
+            return test, at_any_position(fault), frozenset(map(without_rpc, problems))
+
+        new = {
+            key(entry.test, fault, entry.problems)
+            for entry in self.missing_entries(observations)
+            if not entry.intermittent
+            for fault in entry.faults
+        }
+        unused = self.unused(observations)
+        return [item for item in unused if key(item.entry.test, item.fault, item.problems) in new]
+
     def not_run(self, observations: Sequence[Observation]) -> list[Outdated]:
+        were_run = {
+            (index, fault)
+            for run in observations
+            for index, faults in self._matching(run.name).items()
+            for fault in faults
+        }
         return [
             Outdated(entry, fault, list(entry.problems))
-            for entry in self.all_entries
+            for index, entry in enumerate(self.all_entries)
             for fault in entry.faults
-            if not any(_selects(entry, [fault], item.name) for item in observations)
+            if (index, fault) not in were_run
         ]
 
     def missing_entries(self, observations: Sequence[Observation]) -> list[Entry]:
@@ -155,7 +214,8 @@ class KnownFindings:
         faults: dict[tuple[str, tuple[str, ...], bool], list[str]] = {}
         for (test, fault), runs in by_fault.items():
             new = [
-                self.new_problems(run.name, run.problems) if run.is_finding else [] for run in runs
+                problem_names(self.new_problems(run.name, run.problems)) if run.is_finding else []
+                for run in runs
             ]
             if problems := tuple(sorted(_most(new).elements())):
                 # A call and its repeat may always have different results.
@@ -174,17 +234,63 @@ class KnownFindings:
             for (test, problems, varies), names in faults.items()
         ]
 
+    def _matching(self, run: RunName) -> dict[int, list[str]]:
+        """Return the index of each entry that applies to a run, with its faults that match."""
+        name = run.stable_fault
+        found = {index: [name] for index in self._exact.get((run.test, name), ())}
+        for index, fault in (*self._patterns.get(run.test, ()), *self._patterns.get(_WILDCARD, ())):
+            if matches(self.all_entries[index].test, run.test) and matches(fault, name):
+                found.setdefault(index, []).append(fault)
+        return dict(sorted(found.items()))
 
-def _most(runs: Iterable[Iterable[Problem | str]]) -> Counter[str]:
+
+def _breadth(entry: Entry) -> tuple[bool, ...]:
+    """Return a key that sorts the most specific entries first."""
+    names_an_rpc = any(_AT in name for name in entry.problems)
+    return entry.intermittent, entry.has_wildcard, not names_an_rpc
+
+
+class _Excused(NamedTuple):
+    remaining: list[Problem]
+    unused: Counter[str]
+
+
+def _excuse(problems: Sequence[Problem], allowed: Sequence[str]) -> _Excused:
+    """Match problems with the names that allow them, and return what is left of both."""
+    names, unused, remaining = set(allowed), Counter(allowed), []
+    for problem in problems:
+        name = problem.full_name if problem.full_name in names else str(problem)
+        allows_any_number = _AT in name or name in _OPTIONAL_WARNINGS
+        if name in names and allows_any_number:
+            unused[name] = 0
+        elif unused[name]:
+            unused[name] -= 1
+        else:
+            remaining.append(problem)
+    return _Excused(remaining, unused)
+
+
+def problem_names(problems: Sequence[Problem]) -> list[str]:
+    """Return what an entry must list to allow these problems."""
+    counted = [str(problem) for problem in problems if not problem.rpc]
+    return sorted([*counted, *{problem.full_name for problem in problems if problem.rpc}])
+
+
+def _most(runs: Iterable[Iterable[str]]) -> Counter[str]:
     """Return the highest count of each problem in any one run."""
     most = Counter[str]()
     for problems in runs:
-        most |= Counter(map(str, problems))
+        most |= Counter(problems)
     return most
 
 
-def _selects(entry: Entry, faults: Collection[str], run: RunName) -> bool:
-    return matches(entry.test, run.test) and any(matches(f, run.stable_fault) for f in faults)
+def without_rpc(problem: str) -> str:
+    return problem.partition(_AT)[0]
+
+
+def at_any_position(fault: str) -> str:
+    """Turn "CreateVolume:2:lost" into "CreateVolume:*:lost"."""
+    return re.sub(":[0-9]+:", ":*:", fault)
 
 
 def matches(pattern: str, text: str) -> bool:

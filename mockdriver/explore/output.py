@@ -8,8 +8,8 @@ from typing import Any, get_args
 
 from mockdriver import junit
 from mockdriver.explore.kinds import Injection, run_name
-from mockdriver.explore.known_findings import Outdated
-from mockdriver.explore.problems import continues_teardown
+from mockdriver.explore.known_findings import Outdated, problem_names
+from mockdriver.explore.problems import continues_teardown, without_rpcs
 from mockdriver.explore.report import Group, Outcome, Report
 from mockdriver.message_text import plural, printable
 
@@ -138,7 +138,8 @@ def _details(group: Group) -> list[str]:
     """Describe the problems. If only some of them are known, say which are new."""
     new = group.cause.new_problems
     if new and new != group.cause.problems:
-        return [*group.details, printable(f"new: {', '.join(map(str, new))}; the rest is known")]
+        names = ", ".join(problem_names(new))
+        return [*group.details, printable(f"new: {names}; the rest is known")]
     return group.details
 
 
@@ -180,7 +181,10 @@ def _lists(report: Report, reproduce: Reproduce) -> dict[str, list[dict[str, Any
             {
                 "faults": _names(group.injections),
                 "frequency": _frequencies(group, report),
-                "problems": [problem._asdict() for problem in dict.fromkeys(group.cause.problems)],
+                "problems": [
+                    {"category": problem.category, "subject": problem.subject}
+                    for problem in without_rpcs(group.cause.problems)
+                ],
                 "new": [str(problem) for problem in group.cause.new_problems],
                 "reasons": group.reasons,
                 "details": group.details,

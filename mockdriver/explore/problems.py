@@ -55,9 +55,16 @@ class Problem(NamedTuple):
     category: Category
     subject: str = ""
     """The problem's name, the RPC that created the leak, or the check's exit code."""
+    rpc: str = ""
+    """The RPC at which the driver noticed a violation or warning."""
 
     def __str__(self) -> str:
         return f"{self.category} {self.subject}".strip()
+
+    @property
+    def full_name(self) -> str:
+        """The name in a file of known findings, such as "warning no-deadline at CreateVolume"."""
+        return f"{self} at {self.rpc}" if self.rpc else str(self)
 
 
 @dataclass(frozen=True)
@@ -79,31 +86,33 @@ class Criteria:
 
         `unreliable` names problems that the baseline has only sometimes. They excuse nothing.
         """
-        counts = Counter(self._located(run, baseline))
+        counts = Counter(self._all_problems(run, baseline))
         if baseline is not None:
-            usual = self._located(baseline, None)
-            counts -= Counter((item, rpc) for item, rpc in usual if str(item) not in unreliable)
+            counts -= Counter(
+                usual
+                for usual in self._all_problems(baseline, None)
+                if str(usual) not in unreliable and usual.full_name not in unreliable
+            )
         ignored = {*self.ignored, *(() if baseline or self.thorough else Hazard)}
         if not _could_clean_up(run):  # A test that gives up removes the directory of its targets.
             ignored.add(OptionalCheck.REMOVED_TARGET)
         return sorted(
             problem
-            for problem, _ in counts.elements()
-            if problem.category is Category.REPORTED or ignored.isdisjoint(problem)
+            for problem in counts.elements()
+            if problem.category is Category.REPORTED
+            or ignored.isdisjoint([problem.category, problem.subject])
         )
 
-    def _located(self, run: Run, baseline: Run | None) -> Iterator[tuple[Problem, str]]:
-        """Yield each problem, with the RPC at which the driver noticed it, or ""."""
+    def _all_problems(self, run: Run, baseline: Run | None) -> Iterator[Problem]:
         yield from _once_for_each_target(Category.VIOLATION, run.violations, run)
         yield from _once_for_each_target(Category.WARNING, run.warnings, run)
-        others = [_leak_problem(leak, run, baseline) for leak in _blamable_leaks(run)]
-        others += [Problem(Category.WARNING, name) for name in run.optional_warnings]
-        others += [Problem(Category.REPORTED, problem.name) for problem in run.reported]
+        yield from (_leak_problem(leak, run, baseline) for leak in _blamable_leaks(run))
+        yield from (Problem(Category.WARNING, name) for name in run.optional_warnings)
+        yield from (Problem(Category.REPORTED, problem.name) for problem in run.reported)
         if run.check is not None and run.check.code != 0:
-            others.append(Problem(Category.CHECK, str(run.check.code or "hang")))
+            yield Problem(Category.CHECK, str(run.check.code or "hang"))
         if ending := self._ending(run):
-            others.append(Problem(ending))
-        yield from ((problem, "") for problem in others)
+            yield Problem(ending)
 
     def _ending(self, run: Run) -> Category | None:
         code, injection = run.exit.code, run.injection
@@ -123,14 +132,15 @@ class Criteria:
 
 def _once_for_each_target(
     category: Category, names: Collection[str], run: Run
-) -> Iterator[tuple[Problem, str]]:
+) -> Iterator[Problem]:
     """Count a violation or warning once for each request, however often the CO retried it."""
     targets = {call.sequence: target(call) for call in run.calls}
     for name in names:
-        found = {targets.get(item.sequence) for item in run.occurrences if item.name == name}
+        occurrences = [item for item in run.occurrences if item.name == name]
+        found = {targets[item.sequence] for item in occurrences if item.sequence in targets}
         # After a tight loop, the journal may no longer have any of the calls.
-        for rpc in [rpc for rpc, *_ in filter(None, found)] or [""]:
-            yield Problem(category, name), rpc
+        rpcs = [rpc for rpc, *_ in found] or {item.rpc for item in occurrences} or [""]
+        yield from (Problem(category, name, rpc) for rpc in rpcs)
 
 
 def _could_clean_up(run: Run) -> bool:
@@ -198,10 +208,15 @@ def continues_teardown(rpc: str, problems: Sequence[Problem]) -> bool:
     )
 
 
+def without_rpcs(problems: Sequence[Problem]) -> list[Problem]:
+    """Return each problem once, even if it occurred at several RPCs."""
+    return list(dict.fromkeys(problem._replace(rpc="") for problem in problems))
+
+
 def explain(problems: Sequence[Problem], run: Run, baseline: Run | None) -> list[str]:
     """Describe each problem, and then the call that was held, if any."""
     details = []
-    for problem in dict.fromkeys(problems):
+    for problem in without_rpcs(problems):
         texts = list(_occurrences(problem, run, baseline))
         details += [f"{problem.category}: {printable(text)}" for text in texts[:_SHOWN_OCCURRENCES]]
         if len(texts) > _SHOWN_OCCURRENCES:

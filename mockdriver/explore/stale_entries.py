@@ -6,20 +6,31 @@ These are not errors, because commands with other options or tests may share the
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
 from typing import NamedTuple
 
+from csi_spec import csi_pb2
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import KINDS, run_name
-from mockdriver.explore.known_findings import KnownFindings, Observation, Outdated, matches
+from mockdriver.explore.known_findings import (
+    KnownFindings,
+    Observation,
+    Outdated,
+    at_any_position,
+    matches,
+    without_rpc,
+)
 from mockdriver.explore.output import first_few
 from mockdriver.explore.problems import Category
 from mockdriver.explore.report import Report
 from mockdriver.explore.rpcs import EXPLORED_RPCS, UNDONE_BY
 from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.validation.errors import unknown_name
+
+_CSI_RPCS = [
+    rpc.name for service in csi_pb2.DESCRIPTOR.services_by_name.values() for rpc in service.methods
+]
 
 _SUBJECTS: Mapping[str, tuple[str, Collection[str]]] = {
     Category.LEAK: ("creating RPC", UNDONE_BY),
@@ -37,7 +48,8 @@ class Review(NamedTuple):
     unused: list[Outdated]
     """The other unused allowance, which is intermittent or shared among workloads."""
     warnings: list[str]
-    moves: list[str]
+    moves: Iterator[str]
+    """The entries to use for findings that have moved. They are computed only if they are read."""
 
 
 def review(
@@ -57,7 +69,7 @@ def review(
     ]
     vacant = known.unused(observations)
     valid = [item for item in vacant if not all(map(_problem_flaw, item.problems))]
-    outdated = [item for item in known.outdated(observations) if item in valid]
+    outdated = [item for item in valid if known.must_occur(item.entry)]
     unmatched: dict[str, list[str]] = {}
     for item in known.not_run(observations):
         flaw = "" if item.fault.rpartition(":")[2] in added_kinds else _fault_flaw(item.fault)
@@ -68,14 +80,17 @@ def review(
             vacant.append(item)
     for flaw, names in unmatched.items():
         lines.append(f"the known finding at {first_few(names)} cannot match: {flaw}")
-    moves = list(dict.fromkeys(_moves(known, vacant, observations)))
-    unused = [item for item in valid if item not in outdated]
+    moves = _moves(known, vacant, observations)
+    unused = [item for item in valid if not known.must_occur(item.entry)]
     return Review(outdated, unused, list(dict.fromkeys(lines)), moves)
 
 
 def _problem_flaw(problem: str) -> str:
     """Return why no run can have this problem, or ""."""
-    category, _, subject = problem.partition(" ")
+    name, _, rpc = problem.partition(" at ")
+    if rpc and rpc not in _CSI_RPCS:
+        return unknown_name("RPC", rpc, _CSI_RPCS)
+    category, _, subject = name.partition(" ")
     if category in (Category.HANG, Category.CRASH, Category.FAILURE):
         return f'nothing may follow "{category}"' if subject else ""
     if not subject or "*" in subject:
@@ -99,6 +114,8 @@ def _fault_flaw(fault: str) -> str:
 
 def _absence(item: Outdated, places: Mapping[str, Collection[str]], tests: Collection[str]) -> str:
     """Return why this command has no such test or call, whichever runs were selected, or ""."""
+    if item.fault.rpartition(":")[0] in places.get(item.entry.test, ()):
+        return ""
     selected = [test for test in tests if matches(item.entry.test, test)]
     if not selected:
         return "the command ran no such test" if item.entry.test else "the entry names no test"
@@ -116,18 +133,27 @@ def _absence(item: Outdated, places: Mapping[str, Collection[str]], tests: Colle
 def _moves(
     known: KnownFindings, vacant: Sequence[Outdated], observations: Sequence[Observation]
 ) -> Iterator[str]:
-    """Describe each new finding that differs from an unused entry only in its position or test."""
-    entries = dict.fromkeys(item.entry for item in vacant)
-    for old, new in product(entries, known.missing_entries(observations)):
-        gone = [
-            item for item in vacant if item.entry == old and {*new.problems} <= {*item.problems}
-        ]
-        patterns = [re.sub(":[0-9]+:", ":*:", item.fault) for item in gone]
+    """Describe each new finding that differs from an unused entry only in its position or test.
+
+    For example, a leak under CreateVolume:1:lost moves to CreateVolume:2:lost if the test now
+    creates another volume first.
+    """
+    by_entry: dict[int, list[Outdated]] = {}
+    for item in vacant:
+        by_entry.setdefault(id(item.entry), []).append(item)
+    for items, new in product(by_entry.values(), known.missing_entries(observations)):
+        old = items[0].entry
+        gone = [item for item in items if _allows(item.problems, new.problems)]
+        patterns = {at_any_position(item.fault) for item in gone}
         if moved := [name for name in new.faults if any(matches(p, name) for p in patterns)]:
             kept = [name for name in old.faults if all(name != item.fault for item in gone)]
             entry = old.model_copy(update={"test": new.test, "faults": (*kept, *moved)})
             text = json.dumps(entry.model_dump(exclude_defaults=True), ensure_ascii=False)
             yield f"if the known finding {gone[0].run} has moved, use this entry:\n- {text}"
+
+
+def _allows(allowed: Collection[str], problems: Sequence[str]) -> bool:
+    return all(name in allowed or without_rpc(name) in allowed for name in problems)
 
 
 def _without_position(fault: str) -> tuple[str, str]:

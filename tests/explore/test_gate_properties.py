@@ -135,10 +135,10 @@ def test_one_more_bug_fails_the_gate(seed):
     operations = workload(random := Random(seed))
     bugs = random_bugs(random, operations, HABITS + REACTIONS)
     known = accept(operations, bugs)
-    # Equal requests share a habit, because the number of polls and retries varies.
-    habits = [(operations[index][:2], name) for index, name in bugs if name in HABITS]
+    # An entry allows a habit in all calls of its RPC, so that it fits a test of any size.
+    habits = [(operations[index].rpc, name) for index, name in bugs if name in HABITS]
 
     assert not failing(known, operations, bugs)
     for index, name in random_bugs(random, operations, HABITS + REACTIONS) - bugs:
-        if (operations[index][:2], name) not in habits:
+        if (operations[index].rpc, name) not in habits:
             assert failing(known, operations, {*bugs, (index, name)}), (operations[index], name)

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from mockdriver.explore import known_file
-from mockdriver.explore.known_findings import Observation, RunName
+from mockdriver.explore.known_findings import Entry, KnownFindings, Observation, RunName
 from mockdriver.explore.problems import Category, Problem
 from mockdriver.validation.errors import ScenarioErrors
 from tests.explore import orchestrator
@@ -126,6 +126,7 @@ def test_allowance_that_no_run_used_is_listed(explore_json):
 
 def test_entries_that_cannot_match_get_a_warning(explore_json):
     flawed = {
+        ("CreateVolume:1:lost", "warning no-deadline at Create"): 'unknown RPC "Create"',
         ("CreateVolume:1:lost", "leak"): "name one problem",
         ("CreateVolume:1:lost", "reported stuck/*"): "without a wildcard",
         ("CreateVolume:1:lost", "leak DeleteVolume"): 'unknown creating RPC "DeleteVolume"',
@@ -188,6 +189,62 @@ def test_gate_that_reaches_no_fault_fails(run_explore):
 def observed(fault, *subjects):
     problems = [Problem(Category.LEAK, subject) for subject in subjects]
     return Observation(RunName("", fault, fault), problems, bool(problems), is_doubtful=False)
+
+
+def warned(name, rpcs, fault="without faults"):
+    problems = [Problem(Category.WARNING, name, rpc) for rpc in rpcs]
+    return Observation(RunName("", fault, fault), problems, is_finding=True, is_doubtful=False)
+
+
+@pytest.mark.parametrize(
+    ("allowed", "run", "new_at"),
+    [
+        (["no-deadline at A"], warned("no-deadline", "AAAB"), "B"),
+        (["second-node at A"], warned("second-node", "AAAB"), "B"),
+        (["no-deadline at A"], warned("no-deadline", "AB", "A:1:lost"), "B"),
+        (["second-node at A"], warned("second-node", "A", "A:1:lost"), "A"),
+        # As 0.4.0 wrote them.
+        (["no-deadline"], warned("no-deadline", "AAB"), ""),
+        (["no-deadline"], warned("no-deadline", "C", "A:1:lost"), ""),
+        # As 0.5.0 wrote them.
+        (["no-deadline"] * 3, warned("no-deadline", "AAB"), ""),
+        (["second-node"] * 2, warned("second-node", "AAB"), "B"),
+    ],
+)
+def test_known_warning_excuses_the_rpcs_that_it_names(allowed, run, new_at):
+    entry = Entry(faults="without faults", problems=[f"warning {name}" for name in allowed])
+    known = KnownFindings([entry])
+
+    assert [problem.rpc for problem in known.new_problems(run.name, run.problems)] == list(new_at)
+    assert known.unused([run]) == []
+
+
+@pytest.mark.parametrize("text", ["", "- {faults: without faults, problems: warning no-deadline}"])
+def test_update_writes_a_warning_once_for_each_rpc(tmp_path, text):
+    (path := tmp_path / FILE).write_text(text)
+
+    known_file.update(path, "", [warned("no-deadline", "AAAB")])
+
+    [entry] = known_file.read(path)
+    assert entry.problems == ("warning no-deadline at A", "warning no-deadline at B")
+    assert known_file.update(path, "", [warned("no-deadline", "ABB")]) == (0, 0)
+
+
+@pytest.mark.parametrize(
+    ("second", "is_moved"),
+    [
+        (observed("A:2:lost", "A"), True),
+        (observed("A:2:lost", "B"), False),
+        (observed("A:2:lost", "A")._replace(is_doubtful=True), False),
+    ],
+)
+def test_update_removes_an_intermittent_entry_only_if_it_has_moved(tmp_path, second, is_moved):
+    path = tmp_path / FILE
+    path.write_text("- {faults: 'A:1:lost', problems: leak A, intermittent: true}")
+
+    changes = known_file.update(path, "", [observed("A:1:lost"), second])
+
+    assert changes == (1, int(is_moved))
 
 
 ANNOTATED = """\
@@ -293,6 +350,7 @@ def test_parallel_explorations_can_update_one_file(tmp_path):
         (f"{ENTRY}  faults: A:1:b", 'duplicate key "faults"'),
         (f"{ENTRY}  intermittent: maybe", '"maybe" is not allowed; expected true or false'),
         (ENTRY.replace("leak", "leek"), 'unknown kind of problem "leek"'),
+        (ENTRY.replace("leak", "leak volume at"), "expected one problem"),
         (ENTRY.replace(":1:", " "), "expected RPC:POSITION:KIND"),
         ("- faults: *:1:lost", "quote a value that starts with *"),
         ("- faults: &a [*a]", "invalid YAML"),
