@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import Any, get_args
 
 from mockdriver.checks.tables import Row, Tables
-from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.faults.targets import rpcs
 from mockdriver.faults.usage import UsageRecord
 from mockdriver.journal.summary import SummaryRecord
@@ -34,7 +33,7 @@ TABLE_PREFIX = "rules/"
 """The start of the kind of a record that holds a row of the rule checks' tables."""
 
 Write = Callable[[str, object], None]
-"""Stores a record under a name. Raises ChangeNotKept or OSError."""
+"""Stores a record under a name. Raises OSError."""
 
 _log = logging.getLogger("mockdriver")
 
@@ -58,7 +57,7 @@ def keep_evidence(
         # A failed write must not fail the call. The next write has the whole record again.
         try:
             write(name, record)
-        except (ChangeNotKept, OSError) as error:
+        except OSError as error:
             _log.warning("verdicts after a restart may miss some %s: %s", name, error)
 
     state.journal.resume(summary, partial(persist, CALLS))

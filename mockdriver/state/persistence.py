@@ -291,13 +291,13 @@ class StatePersister:
         self._persist_records({_CLEARED: _Cleared(through, carried_over)})
 
     def _persist_evidence(self, directory: Path | None, name: str, record: object) -> None:
-        self._persist_records({(_EVIDENCE, name): record})
+        self._file.write_eventually({(_EVIDENCE, name): serialize(record)})
         if directory is not None:
             evidence.write_file(directory, name, record)
 
     def _persist_rows(self, tables: Tables, rows: set[Row]) -> set[Row]:
         records = {row: evidence.row_record(tables, *row) for row in rows}
-        self._file.write(dict(records.values()))
+        self._file.write_eventually(dict(records.values()))
         return {row for row, (_, text) in records.items() if text is not None}
 
     def _persist_records(self, changes: Mapping[Any, object]) -> None:

@@ -65,6 +65,7 @@ class StateFile:
         self.head = ""
         self._lock = lock
         self._checksum = 0
+        self._postponed: dict[Key, str | None] = {}
         self._start_over = reset
         with self._translating_errors():
             self._require_writable()
@@ -110,7 +111,7 @@ class StateFile:
             head = self.head if head is None else head
             try:
                 run("begin")
-                for key, text in changes.items():
+                for key, text in {**self._postponed, **changes}.items():
                     previous = run("select text from records where kind = ? and key = ?", key)
                     for (old_text,) in previous.fetchall():
                         total -= _record_checksum(key, old_text)
@@ -126,8 +127,20 @@ class StateFile:
                     run("rollback")
                 raise ChangeNotKept(str(error)) from None
             self._checksum, self.head = total, head
+            self._postponed.clear()
+
+    def write_eventually(self, changes: Mapping[Key, str | None]) -> None:
+        """Store records now, or else with the next write that succeeds, as after a full disk."""
+        with self._lock:
+            self._postponed.update(changes)
+        try:
+            self.write({})
+        except ChangeNotKept as error:
+            _log.warning("until a write succeeds, a restart can change verdicts: %s", error)
 
     def close(self) -> None:
+        if self._postponed:
+            self.write_eventually({})
         with self._lock:
             self._database.close()
 
