@@ -11,7 +11,7 @@ from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
 from mockdriver.checks.optional.concurrency import VOLUME_RPCS
-from mockdriver.checks.origins import Origins
+from mockdriver.checks.origins import CREATED_KINDS, Origins, requested_resource
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import STEP_RPCS, Call
 from mockdriver.checks.tables import StoredTables, Tables
@@ -86,6 +86,7 @@ class RuleChecker:
         self._origins = origins
         self._lock = runtime.lock()
         self._stored: StoredTables | None = None
+        self._stored_after = 0
         self._start_history()
         self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
@@ -108,7 +109,7 @@ class RuleChecker:
             response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
             self._history.add_node_topology(node_id, response)
             self.optional.succeed(Call("ControllerGetNodeInfo", None, node_id, 0), response, data)
-        self._stored = stored
+        self._stored, self._stored_after = stored, after
         stored.follow(self.tables())
         self._history.resume(after)
         self._retries.resume()
@@ -128,6 +129,11 @@ class RuleChecker:
         """Return whether the state file's resources already show what a success told the CO."""
         if call.rpc not in _ROUTINE_RPCS or entry.faults or entry.notes or entry.warnings:
             return False
+        if call.rpc in CREATED_KINDS:
+            resource = requested_resource(call.rpc, call.request, call.node_id)
+            # A resource that was already there, such as a scenario's attachment, shows no call.
+            if self._origins.sequence_of(resource) <= self._stored_after:
+                return False
         id = getattr(call.request, "volume_id", "")
         return not (
             stored.is_outdated_by(("volumes", id), ("steps", id)) or self._retries.has_failures()

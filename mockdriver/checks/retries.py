@@ -83,6 +83,13 @@ class _Failure(NamedTuple):
     """
 
 
+class _Deletion(NamedTuple):
+    """What a successful delete RPC has freed: a name, and for a volume, capacity in its zones."""
+
+    name: str = ""
+    zones: tuple[str, ...] = ()
+
+
 class Retries:
     """Remembers failed requests that must not be retried unchanged. Not thread-safe."""
 
@@ -95,18 +102,25 @@ class Retries:
         """The journal's sequence number when each remedy last succeeded on a resource or node."""
         self._capacities = BoundedDict[tuple[tuple[str, str], ...], tuple[int, int]](MAX_REMEDIES)
         """By topology, the journal's sequence number and the bytes of the latest GetCapacity."""
+        self._deletions = BoundedDict[tuple[str, str], _Deletion](MAX_REMEDIES)
+        """By RPC and ID, the deletions since a failure. A restarted cloud no longer knows them."""
         self.tables: Tables = {
             **{f"failed {rpc}": failures for rpc, failures in self._failures.items()},
             "remedies": self._remedies,
             "capacities": self._capacities,
+            "deletions": self._deletions,
         }
 
     def has_failures(self) -> bool:
         return any(self._failures.values())
 
     def resume(self) -> None:
-        """Drop the failures that a deletion may have fixed. A restart forgets what was deleted."""
-        newest = {rpc: at for (rpc, _), at in sorted(self._remedies.items(), key=itemgetter(1))}
+        """Drop the failures that an unrecorded deletion may have fixed, as in a file of 0.5.0."""
+        newest = {}
+        for (rpc, id), sequence in sorted(self._remedies.items(), key=itemgetter(1)):
+            self._remedies.move_to_end((rpc, id))  # The file does not keep the order.
+            if (rpc, id) not in self._deletions:
+                newest[rpc] = sequence
         for rpc, failures in self._failures.items():
             for key, failure in list(failures.items()):
                 remedy = next(iter(_REMEDIES.get((rpc, failure.code), ())), "")
@@ -119,7 +133,13 @@ class Retries:
             yield from self._check(call, request_key(call), "OK")
         sequence = self._journal.sequence
         if call.rpc in _REMEDY_RPCS:
-            self._remedies[call.rpc, _subject(call.rpc, call)] = sequence
+            key = call.rpc, _subject(call.rpc, call)
+            self._remedies[key] = sequence
+            if (
+                call.rpc.startswith("Delete")
+                and self._failures[call.rpc.replace("Delete", "Create")]
+            ):
+                self._deletions[key] = self._deletion(*key)
         if call.rpc == "GetCapacity":
             [segments] = segments_of([call.request.accessible_topology])
             self._capacities[tuple(sorted(segments.items()))] = (
@@ -183,8 +203,7 @@ class Retries:
         )
 
     def _name_was_freed(self, call: Call, remedy: str, since: int) -> bool:
-        resources = map(cloud_resource, self._deleted(remedy, since))
-        return any(item and item.subject == call.request.name for item in resources)
+        return any(item.name == call.request.name for item in self._deleted(remedy, since))
 
     def _has_capacity(self, request: Any, since: int) -> bool:
         """Return whether the CO has freed or seen capacity where a request allows the volume."""
@@ -199,20 +218,27 @@ class Retries:
             places += of_zones(disk.zones, self.driver)
         return bool(places) and mismatch(places, requisite) is None
 
-    def _deleted(self, remedy: str, since: int) -> list[Any]:
-        """Return the disks or snapshots for which a delete RPC has succeeded since a call."""
+    def _deleted(self, remedy: str, since: int) -> list[_Deletion]:
+        """Return what the calls of a delete RPC have freed since a call."""
         recent = takewhile(lambda item: item[1] >= since, reversed(self._remedies.items()))
-        ids = {id for (rpc, id), _ in recent if rpc == remedy}
-        if not ids:
-            return []
+        return [self._deletion(rpc, id) for (rpc, id), _ in recent if rpc == remedy]
+
+    def _deletion(self, rpc: str, id: str) -> _Deletion:
+        if (rpc, id) in self._deletions:
+            return self._deletions[rpc, id]
         with self.driver.cloud.core as store:
             # A resource still exists if a fault has faked its deletion.
             records: Iterator[Any] = (
-                chain(store.disks, store.removed_disks)
-                if remedy == "DeleteVolume"
-                else chain(store.snapshots, store.removed_snapshots)
+                chain([store.disks.get(id)], reversed(store.removed_disks))
+                if rpc == "DeleteVolume"
+                else chain(reversed(store.removed_snapshots), store.snapshots)
             )
-            return [item for item in records if item.id in ids or item.tags.get(GROUP_TAG) in ids]
+            for item in filter(None, records):
+                if id in (item.id, item.tags.get(GROUP_TAG)):
+                    resource = cloud_resource(item)
+                    zones = item.zones if rpc == "DeleteVolume" else ()
+                    return _Deletion(resource.subject if resource else "", tuple(zones))
+        return _Deletion()
 
     def _nodes_with_free_slot(self, call: Call, response: Any) -> list[str]:
         """Return the nodes on which a response shows that the CO can attach another volume."""

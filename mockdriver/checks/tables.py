@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
-from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.runtime import Lock
 
 _Key = TypeVar("_Key")
@@ -49,6 +47,13 @@ change the meaning of a table, rename it.
 Row = tuple[str, Any]
 """The name of a table, and a key in it."""
 
+_INFERRED_TABLES = frozenset({"volumes", "steps", "paths", "remedies"})
+"""The tables whose new rows need no write after a routine call. All other rows are stored at once.
+
+`History.resume` rebuilds the first three from the resources in the state file. A remedy matters
+only after a failure, and no call is routine while a failure is remembered.
+"""
+
 
 class StoredTables:
     """Passes the rows that have changed to `write`, which returns those that it did not delete.
@@ -76,17 +81,16 @@ class StoredTables:
         self.flush()
 
     def flush(self) -> None:
-        """Write the changes. If that fails, the next flush has them again."""
         if not self._changed:
             return
-        with self._lock, suppress(ChangeNotKept):
+        with self._lock:
             present = self._write(self._tables, self._changed)
             self._stored -= self._changed
             self._stored |= present
             self._changed, self._is_stale = set(), False
 
     def is_outdated_by(self, *rows: Row) -> bool:
-        """Return whether a stored row has changed, or is among `rows`."""
+        """Return whether a change cannot be inferred, or one of `rows` is already stored."""
         with self._lock:
             return self._is_stale or not self._stored.isdisjoint(rows)
 
@@ -103,4 +107,6 @@ class StoredTables:
             elif key not in self._tables[name]:
                 self._changed.discard(row)
                 return
+            elif name not in _INFERRED_TABLES:
+                self._is_stale = True
             self._changed.add(row)

@@ -1,9 +1,12 @@
 """With a state file, a crash changes no finding of the rule checks."""
 
+import sqlite3
 from random import Random
+from threading import Lock
 
 import pytest
 
+from mockdriver.checks.tables import BoundedDict, StoredTables
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.state.state_file import StateFile
 from tests.checks.orchestrator import RestartingOrchestrator
@@ -26,6 +29,8 @@ def requests(id, directory):
     size = {"capacity_range": {"required_bytes": 2**36}}
     return [
         ("CreateVolume", {"name": "data", "volume_capabilities": [CAPABILITY]}),
+        ("CreateVolume", {"name": "data", "volume_capabilities": [CAPABILITY]} | size),
+        ("DeleteVolume", volume),
         ("CreateSnapshot", {"name": "s", "source_volume_id": id}),
         ("ControllerGetNodeInfo", {"node_id": "i-1"}),
         ("ControllerGetNodeInfo", {"node_id": "invented"}),
@@ -49,6 +54,8 @@ def findings_of_random_calls(directory, seed, *, crashes):
     directory.mkdir()
     co, random = RestartingOrchestrator(directory / "db"), Random(seed)
     id = assert_ok(co.create_volume()).volume.volume_id
+    if seed % 2:
+        id = "old"  # The scenario has published this volume.
     for _ in range(25):
         if random.random() < 0.4 and crashes:
             co.kill_and_restart()
@@ -58,7 +65,7 @@ def findings_of_random_calls(directory, seed, *, crashes):
         if action := random.choice([*actions, rpc in REPLIES and {"reply": REPLIES[rpc]}]):
             co.control("Faults.CreateFault", fault={"rpc": rpc, "times": 1, **action})
         co.send(rpc, **fields)
-        verdict = co.control("Journal.VerifyRules", enable=["over-limit"])
+        verdict = co.control("Journal.VerifyRules", enable=["over-limit", "lost-expansion"])
         yield rpc, dict(verdict.violations), dict(verdict.reported_warnings), verdict.restart_gap
         co.control("Journal.ClearCalls")
         if random.random() < 0.1:
@@ -116,6 +123,86 @@ def test_limit_of_a_first_lookup_survives_several_crashes(tmp_path):
     assert verdict.violations == {"exhausted-retry": 1}
 
 
+def test_publish_context_of_a_scenario_volume_survives_a_crash(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    use = {"volume_id": "old", "volume_capability": CAPABILITY}
+    assert_ok(co.send("ControllerPublishVolume", node_id="i-1", **use))
+    co.kill_and_restart()
+
+    co.send("NodeStageVolume", staging_target_path=str(tmp_path), publish_context={"a": "b"}, **use)
+
+    assert co.control("Journal.VerifyRules").violations == {"publish-context": 1}
+
+
+@pytest.mark.parametrize(("deleted", "expected"), [("data", {}), ("other", {"unchanged-retry": 1})])
+def test_only_deleting_the_same_name_permits_a_retry_after_a_crash(tmp_path, deleted, expected):
+    co = RestartingOrchestrator(tmp_path / "db")
+    ids = {
+        name: assert_ok(co.create_volume(name)).volume.volume_id
+        for name in ("data", "other", "earlier")
+    }
+    assert_ok(co.send("DeleteVolume", volume_id=ids["earlier"]))
+    co.control("Faults.CreateFault", fault={"rpc": "CreateVolume", "code": "ALREADY_EXISTS"})
+    co.create_volume("data")
+    assert_ok(co.send("DeleteVolume", volume_id=ids[deleted]))
+    co.kill_and_restart()
+    co.kill_and_restart()
+
+    co.create_volume("data")
+
+    assert co.control("Journal.VerifyRules").violations == expected
+
+
+def test_retry_after_a_crash_withdraws_lost_expansion(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    volume = {"volume_id": assert_ok(co.create_volume()).volume.volume_id}
+    use, size = volume | {"volume_capability": CAPABILITY}, {"required_bytes": 2**38}
+    staging, target = use | {"staging_target_path": str(tmp_path)}, f"{tmp_path}/pod"
+    fault = {"rpc": "ControllerExpandVolume", "code": "UNAVAILABLE", "when": "after"}
+    co.control("Faults.CreateFault", fault=fault)
+    co.send("ControllerExpandVolume", capacity_range=size, **volume)
+    co.send("ControllerPublishVolume", node_id="i-1", **use)
+    co.send("NodeStageVolume", **staging)
+    co.send("NodePublishVolume", target_path=target, **staging)
+    co.send("NodeUnpublishVolume", target_path=target, **volume)
+
+    def warnings_after_a_crash():
+        co.kill_and_restart()
+        return co.control("Journal.VerifyRules", enable=["lost-expansion"]).reported_warnings
+
+    assert warnings_after_a_crash() == {"lost-expansion": 1}
+    assert_ok(co.send("ControllerExpandVolume", capacity_range=size, **volume))
+    assert warnings_after_a_crash() == {}
+
+
+def test_violation_during_a_failed_write_is_stored_by_the_next_write(tmp_path, monkeypatch):
+    def disk_is_full(*arguments):
+        raise sqlite3.OperationalError("database or disk is full")
+
+    co = RestartingOrchestrator(tmp_path / "db")
+    assert_ok(co.create_volume("first"))
+    with monkeypatch.context() as patch:
+        patch.setattr("mockdriver.state.state_file._with_checksum", disk_is_full)
+        co.send("ControllerGetNodeInfo")
+    assert_ok(co.create_volume("second"))
+    co.kill_and_restart()
+
+    co.send("ControllerGetNodeInfo")
+
+    violations = co.control("Journal.VerifyRules").violations
+    assert violations == {"required-field": 2, "unchanged-retry": 1}
+
+
+@pytest.mark.parametrize(("name", "needs_write"), [("volumes", False), ("of a new rule", True)])
+def test_new_row_needs_a_write_unless_its_table_is_inferred(name, needs_write):
+    table, stored = BoundedDict[str, int](1), StoredTables((), lambda _, rows: rows, Lock())
+    stored.follow({name: table})
+
+    table["vol-1"] = 1
+
+    assert stored.is_outdated_by() == needs_write
+
+
 def test_names_of_the_stored_tables_do_not_change(tmp_path):
     tables = RestartingOrchestrator(tmp_path / "db").state.checks.rules.tables()
     assert {name for name in tables if not name.startswith("failed ")} == {
@@ -128,6 +215,7 @@ def test_names_of_the_stored_tables_do_not_change(tmp_path):
             "capabilities",
             "remedies",
             "capacities",
+            "deletions",
         ),
     }
 

@@ -58,6 +58,7 @@ class OptionalChecker:
         self._concurrency = Concurrency()
         self._expansions = Expansions()
         self._backoff = Backoff(runtime, journal, self._add)
+        self._expansions_are_stored = False
         self.reset(history)
 
     def reset(self, history: History) -> None:
@@ -72,9 +73,13 @@ class OptionalChecker:
         self._store_provisional()
 
     def resume(self) -> None:
-        """Drop an earlier process's provisional findings, which the journal has made final."""
-        for volume_id in [id for id, lost in self._expansions.lost.items() if lost.finding]:
-            del self._expansions.lost[volume_id]
+        """Keep the lost expansions open, so that a retry can still withdraw their warnings."""
+        self._expansions_are_stored = True
+        # Release 0.5.0 stored such a warning in the journal's summary too, where it is final.
+        final = {(item.rule, item.sequence) for item in self._journal.optional_findings()}
+        for volume_id, lost in list(self._expansions.lost.items()):
+            if lost.finding and (lost.finding.rule, lost.finding.sequence) in final:
+                del self._expansions.lost[volume_id]
 
     def start(self, call: Call, caller: RpcContext) -> None:
         """Check a call that has locked its volume, before any fault applies."""
@@ -172,7 +177,11 @@ class OptionalChecker:
         return [*skipped, *self._backoff.suspicions()]
 
     def _store_provisional(self) -> None:
-        self._journal.set_provisional(self._provisional())
+        """Give the journal the provisional findings that no stored table has."""
+        findings = (
+            self._backoff.suspicions() if self._expansions_are_stored else self._provisional()
+        )
+        self._journal.set_provisional(findings)
 
     def _note(self, check: OptionalCheck, call: Call, detail: str) -> None:
         self._journal.count(Violations(check, 1, call.sequence, call.rpc, detail))
