@@ -25,6 +25,9 @@ KUBERNETES_VARIABLE = "MOCKDRIVER_E2E_KUBERNETES"
 
 GATE = "CSIControllerGetNodeInfo"
 
+_FLAG = re.compile(r"--?\w[\w.-]*(=.*)?")
+_COMMENT = re.compile(r"(^|\s)#.*")
+
 
 def gate_flags(enabled: bool) -> list[str]:
     """Return the flags that set the KEP-6011 feature gate.
@@ -128,8 +131,28 @@ class Programs:
 
     def flags_from_files(self, name: str) -> list[str]:
         files = [directory / f"{name}.flags" for directory in self.directories]
-        texts = [file.read_text(encoding="utf-8") for file in files if file.is_file()]
-        return [line.strip() for text in texts for line in text.splitlines() if line.strip()]
+        return [flag for file in files if file.is_file() for flag in _read_flags(file)]
+
+
+def _read_flags(file: Path) -> list[str]:
+    """Return the flags in a file, without its comments. Raises SystemExit for any other line.
+
+    A Go program stops parsing at an argument that is not a flag, and ignores all later flags.
+    """
+    try:
+        lines = file.read_text(encoding="utf-8-sig").splitlines()
+    except (OSError, UnicodeDecodeError) as error:
+        raise SystemExit(f"cannot read {file} as UTF-8 text: {error}") from None
+    flags = []
+    for number, line in enumerate(lines, start=1):
+        if text := _COMMENT.sub("", line).strip():
+            if not _FLAG.fullmatch(text) or " --" in text:
+                raise SystemExit(
+                    f"{file}:{number}: {text!r} is not one flag; "
+                    "each line must be --NAME, --NAME=VALUE or a # comment"
+                )
+            flags.append(text)
+    return flags
 
 
 def _names() -> list[str]:
@@ -147,7 +170,10 @@ def _own_directory(setting: str) -> Path:
     for file in files:
         if not _is_executable(file):
             raise SystemExit(f"PROGRAMS has {setting!r}, but {file} is not executable")
-    if not files and not any((directory / f"{name}.flags").is_file() for name in names):
+    flag_files = [file for file in directory.glob("*.flags") if file.stem in names]
+    for file in flag_files:
+        _read_flags(file)  # Report an invalid line before anything starts.
+    if not files and not flag_files:
         problem = "supplies no program" if directory.exists() else "does not exist"
         raise SystemExit(
             f"PROGRAMS has {setting!r}, which {problem}; it must be a directory with "

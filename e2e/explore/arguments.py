@@ -153,7 +153,9 @@ def _workloads(
     names: Sequence[str], options: argparse.Namespace, programs: Programs
 ) -> dict[str, Workload]:
     """Return the workloads by name, with the user's setup."""
-    classes = user_setup.read_classes(options.classes) if options.classes else ()
+    classes = []
+    if options.classes:
+        classes = user_setup.read_classes(options.classes, has_scenario=bool(options.scenario))
     instances = user_setup.read_instances(options.scenario) if options.scenario else ()
     workloads = {}
     for name in names:

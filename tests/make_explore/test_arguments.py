@@ -23,13 +23,16 @@ parameters: {csi.storage.k8s.io/provisioner-secret-namespace: storage}
 """
 FILES = {
     "bin/csi-resizer": "",
-    "flags/csi-resizer.flags": "--v=5",
+    "flags/csi-resizer.flags": "\ufeff# More logs.\r\n#--v=9\r\n\r\n--v=5  # for now\r\n",
     "downloaded/csi-resizer": "",
     "cmd/csi-resizer/main.go": "",
     "deploy/kubernetes/rbac.yaml": "{kind: Role, metadata: {name: a}, rules: [{verbs: [get]}]}",
     "class.yaml": CLASS,
     "twice.yaml": f"{CLASS}---{CLASS}",
     "text.yaml": "hello",
+    "joined.yaml": CLASS + CLASS,
+    "number.yaml": CLASS.replace("storage}", "storage, iops: 3000}"),
+    "zones.yaml": f"{CLASS}allowedTopologies: [{{matchLabelExpressions: []}}]",
 }
 
 
@@ -69,6 +72,9 @@ def source_tree(tmp_path, monkeypatch):
         ("", "--classes=missing", "cannot read missing"),
         ("", "--classes=twice.yaml", "has StorageClass, StorageClass"),
         ("", "--classes=text.yaml", "must have a kind"),
+        ("", "--classes=joined.yaml", "line 8 repeats the key 'kind'"),
+        ("", "--classes=number.yaml", "parameters.iops must be a string, not 3000"),
+        ("", "--classes=zones.yaml", "describe your nodes with --scenario"),
         ("", "--scenario=text.yaml", "text.yaml"),
     ],
 )
@@ -77,6 +83,37 @@ def test_wrong_command_exits_with_2(monkeypatch, capsys, programs, arguments, me
 
     assert command.main(arguments.split()) == 2
     assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("line", ["v=5", '"--v=5"', "--", "-", "--v 5", "--a=1 --b=2"])
+def test_line_that_is_not_one_flag_is_refused(monkeypatch, capsys, tmp_path, line):
+    monkeypatch.setenv(PROGRAMS_VARIABLE, "flags")
+    (tmp_path / "flags/csi-resizer.flags").write_text(f"--leader-election\n{line}\n")
+
+    assert command.main(["modify"]) == 2
+    assert f"csi-resizer.flags:2: {line!r} is not one flag" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        "{a: 4711}",
+        "{a: @4711}",
+        "{a: *4711}",
+        "{a: !4711 }",
+        "{a: !!int x4711}",
+        "{a:4711}",
+        "4711",
+    ],
+)
+def test_error_does_not_show_the_value_of_a_secret(capsys, tmp_path, data):
+    secret = f"kind: Secret\nmetadata: {{name: s}}\nstringData: {data}"
+    (tmp_path / "class.yaml").write_text(f"{CLASS}---\n{secret}")
+
+    assert command.main(["--classes=class.yaml"]) == 2
+    error = capsys.readouterr().err
+    assert "class.yaml" in error
+    assert "4711" not in error
 
 
 def test_directory_with_only_flags_still_applies_them(monkeypatch):

@@ -5,8 +5,9 @@ The functions that read a file raise ValueError if it cannot be used.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -23,14 +24,43 @@ _ORDINARY_INSTANCES = {"i-1", "i-2", "i-3", "i-4"}
 """The instances of scenario.yaml that any other can replace."""
 
 
+class _DuplicateKey(yaml.YAMLError):
+    """A mapping has the same key twice."""
+
+
+class _Loader(yaml.SafeLoader):
+    """Refuses duplicate keys, of which PyYAML would silently keep the last."""
+
+    def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
+        mapping = super().compose_mapping_node(anchor)
+        seen = set()
+        for key in (key for key, _ in mapping.value if isinstance(key, yaml.ScalarNode)):
+            if key.value in seen:
+                raise _DuplicateKey(
+                    f"line {key.start_mark.line + 1} repeats the key {key.value!r}; "
+                    "remove it, or put --- between two objects"
+                )
+            seen.add(key.value)
+        return mapping
+
+
+def _read_documents(file: Path) -> list[Any]:
+    try:
+        return [each for each in yaml.load_all(file.read_bytes(), _Loader) if each is not None]
+    except (OSError, _DuplicateKey) as error:
+        raise ValueError(f"cannot read {file}: {error}") from None
+    except (yaml.YAMLError, ValueError, KeyError) as error:
+        # PyYAML's own message quotes the input, which may be the value of a Secret.
+        mark = getattr(error, "problem_mark", None)
+        where = f" at line {mark.line + 1}, column {mark.column + 1}" if mark else ""
+        advice = "check the indentation, and quote values that have special characters"
+        raise ValueError(f"cannot read {file}: invalid YAML{where}; {advice}") from None
+
+
 def read_manifests(file: Path) -> list[Json]:
     """Return the objects in a YAML file, including the items of a List."""
-    try:
-        documents = [each for each in yaml.safe_load_all(file.read_bytes()) if each is not None]
-    except (OSError, yaml.YAMLError) as error:
-        raise ValueError(f"cannot read {file}: {error}") from None
     manifests: list[Json] = []
-    for document in documents:
+    for document in _read_documents(file):
         is_list = isinstance(document, dict) and isinstance(document.get("items"), list)
         manifests += document["items"] if is_list else [document]
     for manifest in manifests:
@@ -42,15 +72,43 @@ def read_manifests(file: Path) -> list[Json]:
     return manifests
 
 
-def read_classes(file: str) -> list[Json]:
+def read_classes(file: str, *, has_scenario: bool = False) -> list[Json]:
     manifests = read_manifests(Path(file))
     kinds = [item["kind"] for item in manifests if item["kind"] != SECRET.name]
-    if not kinds or len(set(kinds) & set(_CLASSES)) < len(kinds):
+    repeats_a_kind = len(set(kinds)) < len(kinds)
+    if not kinds or repeats_a_kind or not set(kinds) <= set(_CLASSES):
         raise ValueError(
             f"{file} has {', '.join(kinds) or 'no class'}; it may have Secrets, and one class of "
             f"each of these kinds: {', '.join(_CLASSES)}"
         )
+    for manifest in manifests:
+        where = f"{file}: {manifest['kind']} {manifest['metadata']['name']!r}"
+        if problem := next(_type_errors(manifest), None):
+            raise ValueError(f"{where}: {problem}")
+        if manifest.get("allowedTopologies") and not has_scenario:
+            raise ValueError(
+                f"{where}: allowedTopologies cannot match the workloads' own nodes; "
+                "remove it, or describe your nodes with --scenario"
+            )
     return manifests
+
+
+def _type_errors(manifest: Json) -> Iterator[str]:
+    """Describe each value such as `iops: 3000`, which the API server would reject much later."""
+    for field in ("parameters", "stringData", "data"):
+        values = manifest.get(field) or {}
+        if not isinstance(values, dict):
+            yield f"{field} must be a mapping of strings"
+            continue
+        for key, value in values.items():
+            if value is None:  # After a typo, as in {password:abc}, the key contains the value.
+                yield f'a key of {field} has no value; for an empty string, write ""'
+            elif not isinstance(value, str):
+                shown = "" if manifest["kind"] == SECRET.name else f", not {value}"
+                yield f"{field}.{key} must be a string{shown}; quote it"
+    options = manifest.get("mountOptions") or []
+    if not isinstance(options, list) or not all(isinstance(each, str) for each in options):
+        yield f"mountOptions must be a list of strings, not {options}"
 
 
 def with_user_fields(manifest: Json, user_manifests: Sequence[Json]) -> Json:
