@@ -63,6 +63,9 @@ def build(problems):
         pytest.param([STALL], [], 0, id="a race in the first run"),
         pytest.param([STALL] * 9, [], 1, id="a broken workload"),
         pytest.param([STALL] * 9, [STALL] * 9, 2, id="a broken setup"),
+        pytest.param([LEAK] + [STALL] * 9, [], 2, id="no rerun of the user's build"),
+        pytest.param([LEAK] * 9, [STALL] * 9, 2, id="no rerun of the pinned build"),
+        pytest.param([EXIT], [None] * 2 + [STALL] * 99, 2, id="too few pinned reruns"),
     ],
 )
 def test_only_what_the_build_causes_is_a_finding(job, own, pinned, code):

@@ -36,6 +36,10 @@ _CRASHES = ("reported exited/", "reported mutated-cache/", "reported data-race/"
 """A slow machine does not explain these problems, so they need not recur."""
 
 
+class _RerunFailed(Exception):
+    """A rerun could not start, so it neither confirms nor excuses a finding."""
+
+
 @dataclass
 class Verdict:
     job: Job
@@ -92,7 +96,10 @@ class Judge:
         names = (f"rerun-{number}" for number in itertools.count(1))
         for finding in report["findings"]:
             for fault in finding["faults"]:
-                reason = self._excuse(job, next(names), fault, finding) if self._excuses else None
+                try:
+                    reason = self._excuse(job, next(names), fault, finding)
+                except _RerunFailed as error:
+                    reason, verdict.error = "a rerun could not start", str(error)
                 if reason is None:
                     verdict.findings.append(finding)
                     break
@@ -121,28 +128,38 @@ class Judge:
         return Verdict(job, 1, [finding])
 
     def _excuse(self, job: Job, name: str, fault: str, finding: Json) -> str | None:
-        """Return why a finding does not count under this fault, or None if it does."""
+        """Return why a finding does not count under this fault, or None if it does.
+
+        For example, a leak counts once the user's build has shown it three times, and the pinned
+        build in none of eight runs. Raises _RerunFailed.
+        """
         suspects = set(finding["new"])
-        if suspects <= self._confirmed:
+        if not self._excuses or suspects <= self._confirmed:
             return None
         crashes = {problem for problem in suspects if problem.startswith(_CRASHES)}
-        if suspects != crashes and (
-            report := _report(self._own, _repeated(job, name, fault, _OWN_RERUNS))
-        ):
-            counts = Counter(_new_problems(report))
-            needed = _OWN_RERUNS - bool(finding["confirmed"] and fault == finding["faults"][0])
-            suspects = crashes | {problem for problem in suspects if counts[problem] >= needed}
+        if must_recur := suspects - crashes:
+            counts = _rerun(self._own, _repeated(job, name, fault, _OWN_RERUNS))
+            # `mockdriver explore` itself repeats the first fault of each finding.
+            has_recurred = bool(finding["confirmed"] and fault == finding["faults"][0])
+            needed = _OWN_RERUNS - has_recurred
+            suspects = crashes | {problem for problem in must_recur if counts[problem] >= needed}
             if not suspects:
                 return "it recurs too rarely"
         for count in _PINNED_RERUNS:
-            if report := _report(
-                self._pinned, _repeated(job, f"{name}-pinned-{count}", fault, count)
-            ):
-                suspects -= set(_new_problems(report))
+            batch = _repeated(job, f"{name}-pinned-{count}", fault, count)
+            suspects -= set(_rerun(self._pinned, batch))
             if not suspects:
                 return "the pinned build has it too"
         self._confirmed.update(suspects)
         return None
+
+
+def _rerun(build: Build, job: Job) -> Counter[str]:
+    """Return how many of a job's runs had each new problem. Raises _RerunFailed."""
+    report = _report(build, job)
+    if report is None:
+        raise _RerunFailed(f"the rerun in {job.directory} could not start\n{_error(job)}")
+    return Counter(_new_problems(report))
 
 
 def _new_problems(report: Json) -> Iterator[str]:
