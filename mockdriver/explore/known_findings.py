@@ -110,8 +110,7 @@ class KnownFindings:
 
     def __init__(self, entries: Iterable[Entry] = (), workload: str = "") -> None:
         self.workload = workload
-        applicable = (entry for entry in entries if matches(entry.workload, workload))
-        self.all_entries = sorted(applicable, key=_breadth)
+        self.all_entries = [entry for entry in entries if matches(entry.workload, workload)]
         self._exact: dict[tuple[str, str], list[int]] = defaultdict(list)
         """The indexes of the entries that name each test and fault without a wildcard."""
         self._patterns: dict[str, list[tuple[int, str]]] = defaultdict(list)
@@ -143,11 +142,12 @@ class KnownFindings:
         A problem uses only one entry, the most specific, so a duplicate remains unused.
         """
         spare: dict[tuple[int, str], Counter[str]] = {}
+        breadths = [_breadth(entry) for entry in self.all_entries]
         for run in observations:
-            problems = run.problems
-            for index, faults in self._matching(run.name).items():
+            problems, matching = run.problems, self._matching(run.name)
+            for index in sorted(matching, key=lambda index: breadths[index]):
                 problems, unused = _excuse(problems, self.all_entries[index].problems)
-                for fault in faults:
+                for fault in matching[index]:
                     spare[index, fault] = spare.get((index, fault), unused) & unused
         return [
             Outdated(entry, fault, list(names.elements()))

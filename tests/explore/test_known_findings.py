@@ -126,12 +126,12 @@ def test_allowance_that_no_run_used_is_listed(explore_json):
 
 def test_entries_that_cannot_match_get_a_warning(explore_json):
     flawed = {
-        ("CreateVolume:1:lost", "warning no-deadline at Create"): 'unknown RPC "Create"',
         ("CreateVolume:1:lost", "leak"): "name one problem",
         ("CreateVolume:1:lost", "reported stuck/*"): "without a wildcard",
         ("CreateVolume:1:lost", "leak DeleteVolume"): 'unknown creating RPC "DeleteVolume"',
         ("CreateVolume:1:lost", "violation second-node"): 'unknown rule "second-node"',
         ("CreateVolume:1:lost", "hang CreateVolume"): 'nothing may follow "hang"',
+        ("CreateVolume:1:lost", "warning no-deadline at Create"): 'unknown RPC "Create"',
         ("createvolume:1:lost", "hang"): 'did you mean "CreateVolume"',
         ("CreateVolume:*:refuse", "hang"): 'did you mean "refused"',
         ("DeleteVolume:1:outage", "hang"): "outage does not apply",
