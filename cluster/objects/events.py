@@ -16,7 +16,7 @@ def event_time(event: Json) -> str:
 def event_lines(events: Iterable[Json]) -> list[str]:
     """Return one line per Event, oldest first."""
     return [
-        f"{event_time(event)} "
+        f"{event_time(event)} {event.get('type')} "
         f"{event['involvedObject']['kind']} {event['involvedObject'].get('name')}: "
         f"{event.get('reason')}: {event.get('message')}"
         for event in sorted(events, key=event_time)

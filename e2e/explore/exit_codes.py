@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 FOUND = 1
 CANNOT_EXPLORE = 2
@@ -14,13 +14,19 @@ INTERRUPTED = 130
 
 def summarize(codes: Mapping[str, int]) -> int:
     """Print which explorations failed, given their exit codes, and return this program's."""
+    print(*summary_lines(codes), sep="\n")
+    if any(code not in (0, FOUND) for code in codes.values()):
+        return CANNOT_EXPLORE
+    return FOUND if FOUND in codes.values() else 0
+
+
+def summary_lines(codes: Mapping[str, int]) -> Iterator[str]:
     found = [name for name, code in codes.items() if code == FOUND]
     unexplored = [name for name, code in codes.items() if code not in (0, FOUND)]
-    print()
+    yield ""
     if found:
-        print(f"New findings in: {', '.join(found)}")
+        yield f"New findings in: {', '.join(found)}"
     if unexplored:
-        print(f"Could not explore: {', '.join(unexplored)}")
+        yield f"Could not explore: {', '.join(unexplored)}"
     if not found and not unexplored:
-        print("No new findings")
-    return CANNOT_EXPLORE if unexplored else FOUND if found else 0
+        yield "No new findings"

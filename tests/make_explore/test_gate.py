@@ -7,9 +7,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.objects.events import event_lines
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.gate.comparison import differences
-from e2e.explore.gate.gate import exit_code, report_lines
+from e2e.explore.gate.gate import exit_code, report_lines, verdict_lines
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.run import facts
 from e2e.explore.supervisor.session import Job
@@ -74,10 +75,15 @@ def test_only_what_the_build_causes_is_a_finding(job, own, pinned, code):
     assert exit_code([judge.with_faults(job, ["lost"])], fails_on_difference=False) == code
 
 
-@pytest.mark.parametrize(("fails", "code"), [(False, 0), (True, 3)])
-def test_difference_fails_only_on_request(job, capsys, fails, code):
-    assert exit_code([Verdict(job, differences=["+ a"])], fails_on_difference=fails) == code
-    assert "Differences in: provision" in capsys.readouterr().out
+@pytest.mark.parametrize(
+    ("fails", "code", "verdict"), [(False, 0, "PASSED"), (True, 3, "FAILED: the builds differ")]
+)
+def test_difference_fails_only_on_request(job, fails, code, verdict):
+    verdicts = [Verdict(job, differences=["+ a"])]
+
+    assert exit_code(verdicts, fails_on_difference=fails) == code
+    ending = list(verdict_lines(verdicts, code))[-2:]
+    assert ending == ["Differences in: provision", f"{verdict} (exit code {code})"]
 
 
 @pytest.mark.parametrize(
@@ -137,3 +143,24 @@ def test_finding_names_the_missing_permission(job):
     lines = report_lines([judge.with_faults(job, ["lost"])])
 
     assert [line for line in lines if "RBAC" in line] == [f"  RBAC: {message}"]
+
+
+@pytest.mark.parametrize(
+    ("log", "cause"),
+    [
+        ("started\n", "Warning Event of Pod web: Reason: message 1"),
+        ("started\npanic: nil map\n\ngoroutine 1\n", "csi-resizer: panic: nil map"),
+    ],
+)
+def test_finding_names_its_panic_or_newest_warning(job, log, cause):
+    about = {"involvedObject": {"kind": "Pod", "name": "web"}, "reason": "Reason"}
+    events = [
+        about | {"eventTime": f"12:0{minute}", "type": kind, "message": f"message {minute}"}
+        for minute, kind in enumerate(["Warning", "Warning", "Normal"])
+    ]
+    (evidence := job.directory / "run/evidence").mkdir(parents=True)
+    (evidence / "events.txt").write_text("\n".join(event_lines(events)))
+    (evidence / "csi-resizer.log").write_text(log)
+    judge = Judge(build([STALL] * 9), build([]), compares=True, excuses=True)
+
+    assert f"  likely cause: {cause}" in report_lines([judge.with_faults(job, ["lost"])])

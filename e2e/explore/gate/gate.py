@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-import re
+import itertools
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -15,15 +15,21 @@ from pathlib import Path
 
 from cluster.builds.kubernetes_programs import sidecar_names
 from cluster.objects.kinds import Json
-from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, summarize
+from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, summary_lines
 from e2e.explore.families.catalog import ERRORS
+from e2e.explore.gate.causes import cause_lines
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.supervisor.request import Request
 from e2e.explore.supervisor.session import MAX_JOBS, Job, Limits, Session, running_session
 from e2e.explore.supervisor.source_tree import SourceTree
 from mockdriver.message_text import plural, printable
 
-_FORBIDDEN = re.compile(r'User "[^"]+" cannot \w+ resource "[^"]+" in API group "[^"]*"')
+_VERDICTS = {
+    0: "PASSED",
+    FOUND: "FAILED: the build causes a finding",
+    CANNOT_EXPLORE: "ERROR: the test could not run",
+    DIFFERENT: "FAILED: the builds differ",
+}
 
 
 def run_gate(request: Request) -> int:
@@ -46,14 +52,18 @@ def run_gate(request: Request) -> int:
             pinned = stack.enter_context(start(request.programs.pinned(), source=SourceTree()))
         judge = Judge(own.run, pinned.run, compares=compares, excuses=request.uses_known)
         pool = stack.enter_context(ThreadPoolExecutor(MAX_JOBS))
+        tasks = list(_tasks(request, judge, directory))
+        finished = itertools.count(1)
         results = [
-            pool.submit(_with_progress, task, limits) for task in _tasks(request, judge, directory)
+            pool.submit(_with_progress, task, limits, finished, len(tasks)) for task in tasks
         ]
         verdicts = [own.wait_for(result) for result in results]
-    text = "".join(f"{printable(line)}\n" for line in report_lines(verdicts))
+    code = exit_code(verdicts, fails_on_difference=request.fails_on_difference)
+    lines = [*report_lines(verdicts), *verdict_lines(verdicts, code)]
+    text = "".join(f"{printable(line)}\n" for line in lines)
     (directory / "summary.txt").write_text(text, encoding="utf-8")
     print(text, end="")
-    return exit_code(verdicts, fails_on_difference=request.fails_on_difference)
+    return code
 
 
 def _tasks(request: Request, judge: Judge, directory: Path) -> Iterator[Callable[[], Verdict]]:
@@ -78,7 +88,9 @@ def _tasks(request: Request, judge: Judge, directory: Path) -> Iterator[Callable
         )
 
 
-def _with_progress(task: Callable[[], Verdict], limits: Limits) -> Verdict:
+def _with_progress(
+    task: Callable[[], Verdict], limits: Limits, finished: Iterator[int], total: int
+) -> Verdict:
     started = time.monotonic()
     verdict = task()
     outcome = "FINDING" if verdict.findings else "error" if verdict.error else "passed"
@@ -88,7 +100,8 @@ def _with_progress(task: Callable[[], Verdict], limits: Limits) -> Verdict:
         name = f"{verdict.job.workload.name}/{verdict.job.directory.name}"
         seconds = time.monotonic() - started
         print(
-            f"{name}: {outcome}, {plural(verdict.runs, 'run')} in {seconds:.0f} s\n",
+            f"[{next(finished)}/{total}] {name}: {outcome}, "
+            f"{plural(verdict.runs, 'run')} in {seconds:.0f} s\n",
             end="",
             flush=True,
         )
@@ -122,25 +135,27 @@ def _finding_lines(heading: str, job: Job, finding: Json) -> Iterator[str]:
         f"{heading}: {job.workload.name}, {', '.join(dict.fromkeys(finding['faults']))}",
     )
     yield from (f"  {detail}" for detail in finding["details"])
-    yield from (f"  RBAC: {message}" for message in _forbidden_requests(job))
+    evidence = Path(finding["directory"], "evidence")
+    yield from (f"  {line}" for line in cause_lines(evidence, job.directory / "logs"))
     yield f"  saved in:  {finding['directory']}"
     yield f"  reproduce: {finding['reproduce']}"
 
 
-def _forbidden_requests(job: Job) -> list[str]:
-    """Return what the API server has forbidden, which otherwise shows only as a stalled step."""
-    logs = (log.read_text("utf-8", "replace") for log in job.directory.glob("logs/*.log"))
-    return sorted({text for log in logs for text in _FORBIDDEN.findall(log.replace("\\", ""))})
+def verdict_lines(verdicts: Sequence[Verdict], code: int) -> Iterator[str]:
+    """Yield the end of the report, given the command's exit code."""
+    codes = {verdict.job.title: CANNOT_EXPLORE for verdict in verdicts if verdict.error}
+    codes |= {verdict.job.title: FOUND for verdict in verdicts if verdict.findings}
+    yield from summary_lines(codes)
+    if different := [verdict.job.workload.name for verdict in verdicts if verdict.differences]:
+        yield f"Differences in: {', '.join(different)}"
+    yield f"{_VERDICTS[code]} (exit code {code})"
 
 
 def exit_code(verdicts: Sequence[Verdict], *, fails_on_difference: bool) -> int:
-    """Print the last lines. A finding takes precedence, because its bug may stop other jobs too."""
-    codes = {verdict.job.title: CANNOT_EXPLORE for verdict in verdicts if verdict.error}
-    codes |= {verdict.job.title: FOUND for verdict in verdicts if verdict.findings}
-    code = summarize(codes)
-    different = [verdict.job.workload.name for verdict in verdicts if verdict.differences]
-    if different:
-        print(f"Differences in: {', '.join(different)}")
-    if FOUND in codes.values():
+    """Return the exit code. A finding takes precedence, because its bug may stop other jobs too."""
+    if any(verdict.findings for verdict in verdicts):
         return FOUND
-    return code or (DIFFERENT if different and fails_on_difference else 0)
+    if any(verdict.error for verdict in verdicts):
+        return CANNOT_EXPLORE
+    differs = any(verdict.differences for verdict in verdicts)
+    return DIFFERENT if differs and fails_on_difference else 0
