@@ -17,7 +17,7 @@ def tables(document: str) -> Iterator[tuple[str, Row]]:
         if line.startswith("#"):
             heading = line.lstrip("#").strip()
         elif line.startswith("|") and not re.fullmatch(r"[|\-]+", line):
-            yield heading, [cell.strip() for cell in line.strip("|").split("|")]
+            yield heading, [cell.strip() for cell in re.split(r"(?<!\\)\|", line.strip("|"))]
 
 
 def codes_in(text: str) -> list[str]:

@@ -31,6 +31,7 @@ from mockdriver.story.reader import VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
+from mockdriver.testing.driver import _DEPRECATED
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import (
     ROOT,
@@ -45,6 +46,7 @@ from tests.docs.blocks import (
 from tests.docs.tables import Row, codes_in, tables
 from tests.docs.transcripts import commands_of
 from tools.document_tables import with_updated_tables
+from tools.reference_pages.__main__ import PAGES
 
 ARCHITECTURE, SERVE = "docs/project/architecture.md", "docs/reference/serve.md"
 CONTROL_API = "docs/reference/control-api.md"
@@ -75,13 +77,17 @@ def test_generated_tables_are_current(document: str) -> None:
     assert text == with_updated_tables(text), "run python -m tools.document_tables"
 
 
-def test_cli_reference_is_current():
+@pytest.mark.parametrize(
+    "page",
+    [pytest.param(page, marks=pytest.mark.go if page == "go-api.md" else ()) for page in PAGES],
+)
+def test_generated_page_is_current(page):
     # Render in a new process. click caches a command's help option when the command first runs, so
     # earlier tests in this process could change the output.
-    script = "from tools.cli_reference import render; print(render(), end='')"
-    rendered = subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True)
+    command = [sys.executable, "-m", "tools.reference_pages", page]
+    rendered = subprocess.check_output(command, cwd=ROOT, text=True)
 
-    assert text_of("docs/reference/cli.md") == rendered, "run python -m tools.cli_reference"
+    assert text_of(f"docs/reference/{page}") == rendered, "run python -m tools.reference_pages"
 
 
 LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
@@ -208,15 +214,14 @@ def test_documented_serve_options_exist_and_have_environment_variables() -> None
         assert f"MOCKDRIVER_{option[2:].replace('-', '_').upper()}" in (variables or ())
 
 
-def test_documented_driver_attributes_exist() -> None:
-    named = {
-        re.split(r"\W", code)[0]
-        for cells in rows(FIXTURES, "Driver API")
-        for code in codes_in(cells[0])
-    }
+def test_python_reference_has_every_public_member_of_a_driver() -> None:
+    usages = names_under("docs/reference/python-api.md", "Driver")
+    documented = {re.split(r"\W", usage)[0] for usage in usages}
 
     with start() as driver:
-        assert named <= {*dir(driver)}
+        public = {name for name in dir(driver) if not name.startswith("_")}
+
+    assert documented == public - {*_DEPRECATED}
 
 
 @pytest.mark.parametrize("rpc", [rpc for _, rpc in BY_NAME])

@@ -1,0 +1,36 @@
+"""The Go module's reference, from `go doc`."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from pathlib import Path
+
+from tools.go_toolchain import go, go_environment
+
+_MODULE = Path(__file__).resolve().parents[2] / "go"
+_SECTION_START = re.compile(r"^(CONSTANTS|VARIABLES|FUNCTIONS)$|^(?=type (\w+))", re.MULTILINE)
+_INTRODUCTION = """\
+# Go API
+
+This is the output of `go doc -all example.com/mockdriver`. Start with [Driver](#driver).
+[Go module](go.md) explains how to install the module and use it in a suite.
+"""
+
+
+def render() -> str:
+    """Return the text of the page, with a heading for each type."""
+    output = subprocess.check_output(
+        [go(), "doc", "-all", "."], cwd=_MODULE, env=go_environment(), text=True
+    )
+    text = output.expandtabs(4).replace("\nTYPES\n", "")
+    overview, *parts = _SECTION_START.split(text)
+    sections = [
+        f"## {type_name or title.capitalize()}\n\n{_block(body)}"
+        for title, type_name, body in zip(parts[::3], parts[1::3], parts[2::3], strict=True)
+    ]
+    return "\n".join([_INTRODUCTION, _block(overview), *sections])
+
+
+def _block(text: str) -> str:
+    return f"```text\n{text.strip()}\n```\n"
