@@ -31,25 +31,34 @@ class _Entry(NamedTuple):
     summary: str | None
 
 
-COMMANDS = {
-    "serve": _Entry("serve", "Serve the CSI services until SIGTERM or Ctrl-C."),
-    "agent": _Entry("agent", "Run the node plugin for a controller on another machine."),
-    "wait": _Entry("wait", "Wait until a server's gRPC health service reports that it is ready."),
-    "node-info-sidecar": _Entry(
-        "node_info_sidecar", "Complete KEP-6011 node registrations for any CSI driver."
-    ),
-    "csimock": _Entry("csimock", "Stand in for hostpathplugin in Kubernetes' csimock tests."),
-    "conformance": _Entry("conformance", "Check any CSI driver against KEP-6011."),
-    "play": _Entry("play", "Run the stories in scenario files."),
-    "explore": _Entry("explore", "Rerun a test with each kind of fault at each CSI call."),
-    "ctl": _Entry("ctl", "Inspect and control a running server."),
-    "check": _Entry("scenarios", "Validate scenario files."),
-    "scenarios": _Entry(
-        "scenarios", "List the built-in scenarios, or print one as a starting point."
-    ),
-    "schema": _Entry("scenarios", "Print the JSON Schema of scenario files, for editors."),
-    "pin-volume": _Entry("pin_volume", None),
+_SECTIONS = {
+    "Run the driver": {
+        "serve": _Entry("serve", "Serve the CSI services until SIGTERM or Ctrl-C."),
+        "ctl": _Entry("ctl", "Inspect and control a running server."),
+        "wait": _Entry(
+            "wait", "Wait until a server's gRPC health service reports that it is ready."
+        ),
+        "agent": _Entry("agent", "Run the node plugin for a controller on another machine."),
+        "pin-volume": _Entry("pin_volume", None),
+    },
+    "Write scenarios": {
+        "scenarios": _Entry(
+            "scenarios", "List the built-in scenarios, or print one as a starting point."
+        ),
+        "check": _Entry("scenarios", "Validate scenario files."),
+        "play": _Entry("play", "Run the stories in scenario files."),
+        "schema": _Entry("scenarios", "Print the JSON Schema of scenario files, for editors."),
+    },
+    "Optional tools": {
+        "explore": _Entry("explore", "Rerun a test with each kind of fault at each CSI call."),
+        "conformance": _Entry("conformance", "Check any CSI driver against KEP-6011."),
+        "node-info-sidecar": _Entry(
+            "node_info_sidecar", "Complete KEP-6011 node registrations for any CSI driver."
+        ),
+        "csimock": _Entry("csimock", "Stand in for hostpathplugin in Kubernetes' csimock tests."),
+    },
 }
+COMMANDS = {name: entry for section in _SECTIONS.values() for name, entry in section.items()}
 _LISTED = {name: entry.summary for name, entry in COMMANDS.items() if entry.summary}
 
 
@@ -75,8 +84,9 @@ class _LazyCommands(click.Group):
         return list(COMMANDS)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl(list(_LISTED.items()))
+        for title, names in _SECTIONS.items():
+            with formatter.section(title):
+                formatter.write_dl([(name, _LISTED[name]) for name in names if name in _LISTED])
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         entry = COMMANDS.get(cmd_name)
@@ -116,4 +126,7 @@ _SETTINGS = {
 @click.command(cls=_LazyCommands, context_settings=_SETTINGS)
 @click.version_option(mockdriver.__version__, message="mockdriver %(version)s")
 def main() -> None:
-    """Mock CSI driver for KEP-6011, backed by a simulated cloud."""
+    """Mock CSI driver for KEP-6011, backed by a simulated cloud.
+
+    Start with `mockdriver serve`, and run `mockdriver ctl instances` in a second terminal.
+    """

@@ -39,8 +39,9 @@ def test_help_lists_all_commands(arguments: tuple[str, ...]) -> None:
     code, output = invoke(*arguments)
 
     assert code == (0 if arguments else 2)
-    listed = re.findall(r"^  (\w\S*) +\w", output.partition("Commands:")[2], re.MULTILINE)
+    listed = re.findall(r"^  (\w\S*) +\w", output.partition("Run the driver:")[2], re.MULTILINE)
     assert listed == [command for command in COMMANDS if command != "pin-volume"]
+    assert output.index("  ctl ") < output.index("Optional tools:") < output.index("  explore ")
 
 
 @pytest.mark.parametrize("name", [name for name in COMMANDS if name != "pin-volume"])
