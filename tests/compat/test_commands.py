@@ -47,6 +47,13 @@ def test_ctl_commands_of_an_earlier_release_give_the_recorded_results(new_driver
     assert changed == []
 
 
+def test_ctl_snapshots_names_the_command_for_volume_snapshots(mockdriver):
+    done = ctl("snapshots", "--endpoint", mockdriver.endpoint)
+
+    assert done.exit_code == 0
+    assert "mockdriver ctl call ListDiskSnapshots" in done.stderr
+
+
 def test_every_former_ctl_command_and_option_has_an_alias():
     for line in SURFACE["commands"] + SURFACE["flags"]:
         _, program, *words = line.replace("VALUE", "a=b").split()

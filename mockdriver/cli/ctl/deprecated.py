@@ -101,6 +101,12 @@ REMOVED = {
     "faults change": "`ctl call UpdateFault NAME FIELD=VALUE...` with every field of the fault",
 }
 
+HINTS = {
+    "snapshots": "these are snapshots of the server's state; to list volume snapshots, use: "
+    "mockdriver ctl call ListDiskSnapshots",
+}
+"""Advice for the old nouns that a new user is likely to type with another meaning."""
+
 _SINGULARS = {"attachment", "call", "disk", "fault", "instance", "type"}
 _VERBS = {
     "ls": "list",

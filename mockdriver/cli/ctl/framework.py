@@ -52,6 +52,8 @@ class _Commands(click.Group):
         for name, *args in lines:
             line = printable(shlex.join([name, *args]))
             click.echo(f"warning: this syntax is deprecated; use: mockdriver ctl {line}", err=True)
+            if hint := deprecated.HINTS.get(ctx.invoked_subcommand or ""):
+                click.echo(f"hint: {hint}", err=True)
             command = self.commands[name]
             with command.make_context(name, args, parent=ctx) as inner:
                 command.invoke(inner)
