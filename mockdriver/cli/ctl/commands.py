@@ -124,6 +124,9 @@ def fail(session: Session, args: Args) -> None:
     """Inject a fault into a CSI RPC or a cloud API.
 
     Lowercase names, such as `attach`, select cloud APIs.
+
+    To remove a fault, find its name with `ctl faults`, and run `ctl call DeleteFault NAME`.
+    `ctl reset faults` removes all that you added, and restores those of the scenario.
     """
     if args and args[0].islower() and "=" not in args[0]:
         args = [f"cloud_api={args[0]}", *args[1:]]
@@ -149,7 +152,10 @@ def _quote_reply_value(arg: str) -> str:
     "end of a test to start over.",
 )
 def faults(session: Session, args: Args, check: bool) -> None:
-    """List faults in matching order, or show one fault."""
+    """List faults in matching order, or show one fault.
+
+    `ctl call DeleteFault NAME` removes a fault, and `ctl call ClearFaults` removes all of them.
+    """
     if check:
         call_and_print(session, "CheckFaults", args)
     elif args:
