@@ -98,7 +98,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
     "RPCs of the control API": (
         [
             name.split()[0]
-            for cells in rows(CONTROL_API, "Control API")[1:]
+            for cells in rows(CONTROL_API, "Services")[1:]
             for name in cells[1].split(", ")
         ],
         [rpc.name for service in DESCRIPTORS.values() for rpc in service.methods],
