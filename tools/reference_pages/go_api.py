@@ -6,7 +6,8 @@ import re
 import subprocess
 from pathlib import Path
 
-from tools.go_toolchain import go, go_environment
+from tools.bootstrap import environment
+from tools.go_toolchain import go
 
 _MODULE = Path(__file__).resolve().parents[2] / "go"
 _SECTION_START = re.compile(r"^(CONSTANTS|VARIABLES|FUNCTIONS)$|^(?=type (\w+))", re.MULTILINE)
@@ -20,10 +21,10 @@ This is the output of `go doc -all example.com/mockdriver`. Start with [Driver](
 
 def render() -> str:
     """Return the text of the page, with a heading for each type."""
-    output = subprocess.check_output(
-        [go(), "doc", "-all", "."], cwd=_MODULE, env=go_environment(), text=True
-    )
-    text = output.expandtabs(4).replace("\nTYPES\n", "")
+    # In module mode, `go doc` would download the dependencies, and `make test` runs offline.
+    variables = {**environment(), "GO111MODULE": "off", "GOTOOLCHAIN": "local"}
+    output = subprocess.check_output([go(), "doc", "-all"], cwd=_MODULE, env=variables, text=True)
+    _package_clause, _, text = output.expandtabs(4).replace("\nTYPES\n", "").partition("\n")
     overview, *parts = _SECTION_START.split(text)
     sections = [
         f"## {type_name or title.capitalize()}\n\n{_block(body)}"
