@@ -13,6 +13,7 @@ from mockdriver.faults import field_paths
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.journal.deadline import Deadline
 from mockdriver.journal.redaction import to_redacted_dict
+from mockdriver.journal.violations import Finding
 
 RUNNING = "RUNNING"
 """The `code` of a call that is still in flight."""
@@ -84,6 +85,8 @@ class Entry:
     A warning about dangerous CO behavior (see `violations.Hazard`) has the form `name:
     description`.
     """
+    findings: tuple[Finding, ...] = field(default=(), init=False)
+    """The records behind `notes` and `warnings`, which show whether a preset tolerates them."""
     former_notes: tuple[str, ...] = field(default=(), init=False)
     """Each warning that used to be a violation, written as `former rule: description`.
 

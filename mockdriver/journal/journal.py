@@ -188,6 +188,7 @@ class Journal:
     def note(self, entry: Entry, finding: Finding) -> None:
         """Record a violation in the call's notes, or dangerous behavior in its warnings."""
         rule, detail, deviation, former_rule = finding
+        entry.findings = (*entry.findings, finding)
         if isinstance(rule, Rule):
             entry.notes = (*entry.notes, f"{rule}: {detail}")
         else:

@@ -284,3 +284,22 @@ def test_reset_of_the_journal_in_any_letter_case_clears_the_changes():
     server.call("State.Reset", parts=["Journal"])
 
     assert not server.call("Diagnostics.GetTimeline").events
+
+
+def test_preset_hides_a_rule_only_where_verify_tolerates_it(mockdriver):
+    controller, diagnostics = mockdriver.csi.controller, mockdriver.control.diagnostics
+    # Both calls lack a required field, but only the first is a known deviation.
+    controller.GetCapacity(volume_capabilities=[{"mount": {}}])
+    with suppress(CsiError):
+        controller.DeleteVolume()
+
+    group = diagnostics.ListProblems(preset="Kubernetes").problems[0]
+
+    assert (group.name, group.rpc, group.count) == ("required-field", "DeleteVolume", 1)
+    assert diagnostics.SearchCalls(only="violations", preset="kubernetes").total == 1
+    assert diagnostics.SearchCalls(only="violations").total == 2
+
+
+def test_unknown_preset_is_rejected(mockdriver):
+    with pytest.raises(ControlError, match=r"preset.*kubernets.*kubernetes"):
+        mockdriver.control.diagnostics.ListProblems(preset="kubernets")

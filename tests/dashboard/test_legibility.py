@@ -215,3 +215,23 @@ def test_phone_does_not_break_the_rpc_name_of_a_fault(open_tab, dashboard):
     name = open_tab(dashboard, viewport=PHONE).page.locator(".fault .what span").first
 
     assert name.evaluate("element => element.getClientRects().length") == 1
+
+
+def test_kubernetes_preset_tolerates_an_attachers_retries_in_every_view(
+    open_tab, dashboard, client
+):
+    call(client.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest())
+    for _ in range(3):
+        call(client.controller.ControllerPublishVolume, publish("vol-1", "i-full"))
+    tab = open_tab(dashboard)
+    page, violation = tab.page, "[data-kind=violation]"
+    expect(page.locator(f"#call-list {violation}")).to_have_count(3)
+
+    page.get_by_label("Preset").select_option("kubernetes")
+
+    expect(page.locator(f"#call-list {violation}")).to_have_count(1)
+    expect(tab.card("i-full").locator(".annotation")).to_have_text(["3 errors"])
+    page.reload()
+    expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 3 errors")
+    page.locator("#open-timeline").click()
+    expect(page.locator(f"#timeline-events {violation}")).to_have_count(1)

@@ -22,6 +22,7 @@ from mockdriver.control.diagnostics.call_index import (
 )
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
+from mockdriver.control.diagnostics.presets import Preset
 from mockdriver.control.diagnostics.problems import claim_of, group_problems, problems_by_node
 from mockdriver.control.diagnostics.relevance import choose_timelines
 from mockdriver.control.diagnostics.timeline import Event, Selection
@@ -69,7 +70,7 @@ class DiagnosticsService:
         after = max(0, mark)
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
-        index = self._indexer.index(changes)
+        index = self._index(Preset(request.preset), changes)
         selection = Selection(index.since(after), request.volume_id, request.node_id, self._type_of)
         events = selection.events(changes)
         shown = [
@@ -101,8 +102,10 @@ class DiagnosticsService:
     def ListProblems(
         self, request: pb.ListProblemsRequest, caller: CallContext
     ) -> pb.ListProblemsResponse:
-        index = self._indexer.index()
-        groups = group_problems(index.calls, self._journal.violations()[0])
+        preset = Preset(request.preset)
+        index = self._index(preset)
+        tallies = [tally for tally in self._journal.violations()[0] if not preset.tolerates(tally)]
+        groups = group_problems(index.calls, tallies)
         for group in groups:
             group.volume_name = index.names.get(group.volume_id, "")
             group.claim = self._state.cloud.inspect(partial(claim_of, group.volume_id))
@@ -115,7 +118,7 @@ class DiagnosticsService:
         if request.only and request.only not in _ONLY:
             raise InvalidInput(("only",), unknown_name_error("selection", request.only, _ONLY))
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
-        index = self._indexer.index()
+        index = self._index(Preset(request.preset))
         entries = [call.entry for call in _search(index, request)]
         newest = [entry.snapshot(ended=entry.ended) for entry in entries[-limit:]]
         calls = newest_calls(newest, limit, self._runtime)
@@ -131,9 +134,8 @@ class DiagnosticsService:
         self, request: pb.SearchInstancesRequest, caller: CallContext
     ) -> pb.SearchInstancesResponse:
         size = validate(_PageSize, request.page_size, "page_size") or DEFAULT_PAGE_SIZE
-        problems = (
-            problems_by_node(self._indexer.eventful_calls()) if request.problems_first else {}
-        )
+        calls = self._indexer.eventful_calls() if request.problems_first else []
+        problems = problems_by_node(Preset(request.preset).apply(calls))
         ids, usage, types = self._state.cloud.inspect(
             lambda store: rank_instances(store, request, problems)
         )
@@ -152,6 +154,10 @@ class DiagnosticsService:
             types=types,
             problems={item.id: problems[item.id] for item in page if item.id in problems},
         )
+
+    def _index(self, preset: Preset, changes: Iterable[Change] = ()) -> CallIndex:
+        index = self._indexer.index(changes)
+        return index._replace(calls=preset.apply(index.calls))
 
     def _instances(self, ids: Iterable[str], caller: CallContext) -> Iterator[cloud_pb2.Instance]:
         for id in ids:

@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { byId, debounced, throttled } from "./dom.js";
 import { inspectInFlight } from "./in-flight.js";
+import { preset } from "./preset.js";
 import { saveFields } from "./url.js";
 
 const CALLS_PER_PAGE = 200;
@@ -54,7 +55,7 @@ export class CallSearch {
     this.#isRefreshing = true;
     this.#isStale = false;
     try {
-      const result = await call("Diagnostics/SearchCalls", { ...filters(), limit: this.limit });
+      const result = await call("Diagnostics/SearchCalls", { ...filters(), limit: this.limit, preset: preset() });
       await inspectInFlight(result.calls);
       this.result = result;
       this.#handlers.onResult();

@@ -2,6 +2,7 @@
 
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
+import { preset } from "./preset.js";
 import { draw, formulaOf, keyOf, limitOf, placeOf, slotsOf, usersOf } from "./slots.js";
 import { showUsage } from "./usage.js";
 import { saveFields } from "./url.js";
@@ -104,6 +105,7 @@ export class Cloud {
       volume_id: byId("search-volume").value.trim(),
       unsorted: byId("order").value === "created",
       problems_first: true,
+      preset: preset(),
       page_size: Number(byId("page-size").value),
       page_token: this.tokens.at(-1),
     };

@@ -90,6 +90,10 @@ async function startOver(question, rpc, request, done) {
   } catch (error) {
     showProblem(error);
   }
+  refreshAll();
+}
+
+function refreshAll() {
   calls.search.refresh();
   problems.refreshSoon();
   faults.refresh();
@@ -160,6 +164,7 @@ const calls = new Calls({
   onProblem: showProblem,
 });
 
+byId("preset").addEventListener("change", refreshAll);
 cloud.onRefresh(() => dialog.refresh());
 cloud.start();
 calls.start();

@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, count, counted, h, setText, throttled } from "./dom.js";
+import { preset } from "./preset.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 1000;
@@ -43,7 +44,7 @@ export class Problems {
     if (this.#isRefreshing) return;
     this.#isRefreshing = true;
     try {
-      this.#show(await call("Diagnostics/ListProblems"));
+      this.#show(await call("Diagnostics/ListProblems", { preset: preset() }));
     } catch (error) {
       this.#handlers.onProblem(error);
     } finally {

@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./calls.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
+import { preset } from "./preset.js";
 import { drawTimeAxis } from "./time-axis.js";
 import { parameter, saveFields, setParameters } from "./url.js";
 
@@ -105,6 +106,7 @@ export class TimelineDialog {
         node_id: byId("timeline-node").value.trim(),
         polling: byId("timeline-polling").checked,
         limit: this.#limit,
+        preset: preset(),
       });
       if (request === this.#latestRequest) this.#show(timeline);
     } catch (error) {
