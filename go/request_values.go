@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// These tables are those of mockdriver/validation/request_fields.py.
+// tests/go/test_request_values.py compares these tables with those of Python.
 var (
 	countFields = map[string]string{
 		"Instance.network_interfaces": "network_interface_count",
@@ -44,7 +44,8 @@ func rewriteRequest(message protoreflect.MessageDescriptor, request string) stri
 		}
 		compact, _ := json.Marshal(value)
 		newName, text := rewriteValue(field, name, string(compact))
-		if text != string(compact) && newName == name || values[newName] == nil {
+		conflicts := newName != name && values[newName] != nil
+		if !conflicts && (newName != name || text != string(compact)) {
 			delete(rewritten, name)
 			rewritten[newName], changed = json.RawMessage(text), true
 		}
@@ -74,8 +75,8 @@ func rewriteValue(field protoreflect.FieldDescriptor, name, value string) (strin
 		return name, `"` + value + `"`
 	case field.IsList() && strings.HasPrefix(value, `"`):
 		return name, "[" + value + "]"
-	case field.Kind() == protoreflect.BoolKind && switches[value] != "":
-		return name, switches[value]
+	case field.Kind() == protoreflect.BoolKind && switches[strings.ToLower(value)] != "":
+		return name, switches[strings.ToLower(value)]
 	case field.Message() != nil && !field.IsMap():
 		return name, rewriteRequest(field.Message(), value)
 	}

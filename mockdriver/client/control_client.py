@@ -95,8 +95,6 @@ class Cloud(control_rpcs.Cloud):
 
     def add_eni(self, instance: str, count: int = 1) -> list[str]:
         """Add network interfaces (ENIs), even if no slot is free, and return their IDs."""
-        if count == 0:  # The server would treat 0 as 1.
-            return []
         added = self.AddNetworkInterface(instance=instance, count=count).network_interfaces
         return [interface.id for interface in added]
 
