@@ -164,6 +164,9 @@ class Sessions:
 
     def _clean_up(self, session: str | None) -> pb.Cleanup:
         state = self._state
+        # Removing a barrier releases its calls, whose volumes must not vanish while they run.
+        running = (entry.fields("request") for entry in state.journal.entries() if not entry.ended)
+        requested = {request.get("volume_id") for request in running if request}
         for name in self._faults_of(session):
             with suppress(FaultNotFound):
                 state.faults.delete(name)
@@ -175,7 +178,7 @@ class Sessions:
 
         def is_in_use(item: Disk | Attachment) -> bool:
             if isinstance(item, Disk):
-                return any(volume == item.id for volume, _ in mounts)
+                return item.id in requested or any(volume == item.id for volume, _ in mounts)
             is_published = not (is_out_of_band(item.tags) or is_declared(item.tags))
             return is_published or (item.disk, item.instance) in mounts
 

@@ -30,9 +30,13 @@ def connect(
     return ConnectedDriver(Session(endpoint, reconnect_seconds), strict)
 
 
+class NotStarted(LookupError, AttributeError):
+    """A member needs the process. Debuggers and `hasattr` expect an AttributeError."""
+
+
 def _unavailable(name: str) -> Any:
     def refuse(*_: object, **__: object) -> NoReturn:
-        raise LookupError(
+        raise NotStarted(
             f"`{name}` needs a driver that the test has started; a connected driver has only the "
             "control API, and no process or CSI socket"
         )

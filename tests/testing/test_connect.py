@@ -1,5 +1,6 @@
 """Connected tests share a server. The `mockdriver` fixture stands for the deployed driver."""
 
+import inspect
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -93,6 +94,41 @@ def test_teardown_keeps_the_volumes_that_the_co_created_or_uses(mockdriver, firs
     assert resources(mockdriver) == before
 
 
+def test_teardown_keeps_the_disk_of_a_call_that_it_releases(mockdriver, first):
+    first.cloud.AddDisk(id="static")
+    held = first.hold("ControllerPublishVolume")
+    publish = mockdriver.csi.controller.ControllerPublishVolume
+    call = publish.begin(volume_id="static", node_id=NODE, volume_capability=MOUNT)
+    held.wait_for(1)
+
+    first.stop()
+
+    call.result()
+    assert ("static", NODE) in resources(mockdriver)
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields"),
+    [
+        ("Reset", {}),
+        ("LoadScenario", {"name": "kep-6011-example"}),
+        ("RestoreSnapshot", {"name": "midway"}),
+    ],
+)
+def test_teardown_removes_nothing_else_after_the_cloud_is_replaced(mockdriver, first, rpc, fields):
+    before = resources(mockdriver)
+    first.cloud.attach(NODE, "early")
+    mockdriver.control.state.SaveSnapshot(name="midway")
+    change_everything(first)
+    getattr(mockdriver.control.state, rpc)(**fields)
+    mockdriver.cloud.attach(NODE, "unattached")
+    interfaces = mockdriver.cloud.add_eni(NODE, 3)
+
+    first.stop()
+
+    assert resources(mockdriver) == {*before, *interfaces, "unattached", ("unattached", NODE)}
+
+
 def test_verdicts_cover_only_later_calls(mockdriver):
     mockdriver.csi.controller.CreateVolume(name="leaked", volume_capabilities=[MOUNT])
     with pytest.raises(CsiError):
@@ -132,6 +168,12 @@ def test_request_that_would_affect_other_tests_is_refused(first, service, rpc, f
 def test_member_that_needs_the_process_says_so(first, name):
     with pytest.raises(LookupError, match=f"`{name}` needs a driver that the test has started"):
         getattr(first, name)()
+
+
+@pytest.mark.filterwarnings("ignore:.*deprecated")
+def test_debugger_can_list_the_members(first):
+    assert dict(inspect.getmembers(first))["control_endpoint"] in repr(first)
+    assert not hasattr(first, "log")
 
 
 def test_older_server_is_reported_with_its_version():
