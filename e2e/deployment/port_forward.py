@@ -1,6 +1,8 @@
 """Forwards a local port to the controller's pod with `kubectl port-forward`."""
 
+import os
 import re
+import signal
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,17 +14,27 @@ from mockdriver.endpoint import TcpAddress
 
 @contextmanager
 def port_forward(cluster: Cluster, port: int) -> Iterator[TcpAddress]:
-    command = cluster.kubectl_command(
-        "-n",
-        "mockdriver",
-        "port-forward",
-        "--address=127.0.0.1",
-        f"deployment/{CONTROLLER}",
-        f":{port}",
+    """Forward a free port, and forward it again whenever kubectl exits."""
+    kubectl = cluster.kubectl_command(
+        "-n", "mockdriver", "port-forward", "--address=127.0.0.1", f"deployment/{CONTROLLER}"
     )
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:  # noqa: S603
+    # The loop ends if this process does.
+    script = f"""
+        "$@" :{port}
+        read -r chosen
+        while kill -0 $PPID; do "$@" "$chosen:{port}"; sleep 1; done
+    """
+    with subprocess.Popen(  # noqa: S603
+        ["/bin/sh", "-c", script, "sh", *kubectl],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        process_group=0,
+    ) as process:
         try:
             assert process.stdout is not None
-            yield TcpAddress("127.0.0.1", int(re.findall(r":(\d+)", process.stdout.readline())[0]))
+            chosen = re.findall(r":(\d+)", process.stdout.readline())[0]
+            print(chosen, file=process.stdin, flush=True)
+            yield TcpAddress("127.0.0.1", int(chosen))
         finally:
-            process.kill()
+            os.killpg(process.pid, signal.SIGKILL)

@@ -9,13 +9,14 @@ import pytest
 
 from cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
 from cluster.objects.kinds import CLAIM, POD, VOLUME
+from cluster.objects.volumes import storage_class
 from cluster.snapshots import create_snapshot_crds
 from cluster.waiting import wait_until
 from e2e.deployment.port_forward import port_forward
-from e2e.deployment.workloads import Workloads
+from e2e.deployment.workloads import PodApp, Workloads
 from mockdriver.agent.controller_client import ControllerClient
-from mockdriver.client import ControlClient
 from mockdriver.relay import relay_pb2
+from tests.go.apps import PARALLEL_CASES, case_runner, serving_apps
 from tools.bootstrap import ROOT
 
 CONTROL_PORT, DASHBOARD_PORT, METRICS_PORT = 9000, 8080, 9808
@@ -47,14 +48,15 @@ def workloads(cluster, environment, other_node):
     return workloads
 
 
+@pytest.fixture(scope="module")
+def control_endpoint(cluster, base):
+    with port_forward(cluster, CONTROL_PORT) as address:
+        yield f"tcp://{address}"
+
+
 @pytest.fixture
-def control(cluster, base):
-    with (
-        port_forward(cluster, CONTROL_PORT) as address,
-        ControlClient(f"tcp://{address}") as client,
-    ):
-        client.state.Reset(parts=["faults", "journal"])
-        yield client
+def driver(control_endpoint, workloads, mockdriver_factory):
+    return mockdriver_factory.connect(control_endpoint, reconnect_seconds=300)
 
 
 def pod_on(installation, app, node):
@@ -67,9 +69,9 @@ def container_id(pod, name):
     )
 
 
-def hold_publish(control, workloads, name, node):
+def hold_publish(driver, workloads, name, node):
     """Start a pod, and return when its volume is mounted but the kubelet has no response yet."""
-    held = control.faults.hold("NodePublishVolume", when="after", times=1)
+    held = driver.hold("NodePublishVolume", when="after", times=1)
     workloads.create(name, node)
     held.wait_for(timeout_seconds=120)
 
@@ -118,7 +120,7 @@ def test_agent_port_requires_a_node_rpc_and_the_token_of_that_nodes_agent(
 
 
 def test_data_stays_on_its_node_until_the_volume_is_deleted(
-    environment, workloads, control, controller_node, other_node
+    environment, workloads, driver, controller_node, other_node
 ):
     namespace, paths = environment.namespace, {"files": "/volumes/files/file", "block": "/device"}
     for script in ("printf hello | tee {0}; sync {0}", "head -c5 {0}"):
@@ -131,7 +133,7 @@ def test_data_stays_on_its_node_until_the_volume_is_deleted(
 
     workloads.create("files", controller_node)
     assert workloads.shell("files", "ls /volumes/files") == ""
-    (warning,) = (text for call in control.journal.ListCalls().calls for text in call.warnings)
+    (warning,) = (text for call in driver.calls() for text in call.warnings)
     assert f"last used on node {other_node.name!r}" in warning
 
     directories = [
@@ -145,10 +147,30 @@ def test_data_stays_on_its_node_until_the_volume_is_deleted(
     wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
 
 
-def test_partitioned_node_does_not_block_other_nodes_and_recovers(
-    environment, workloads, control, controller_node, other_node
+@pytest.mark.parametrize("language", ["python", "go"])
+def test_connected_tests_pass_in_parallel_and_leave_nothing(
+    environment, workloads, driver, language, tmp_path
 ):
-    hold_publish(control, workloads, "cut-off", other_node)
+    def out_of_band():
+        node = driver.cloud.GetInstance(id="node-b")
+        return [*node.network_interfaces, *(item for item in node.attachments if item.out_of_band)]
+
+    environment.namespace.create(storage_class(language, driver=DRIVER_NAME, wait=False))
+    run, before = case_runner(language, tmp_path), out_of_band()
+
+    with serving_apps(lambda name: PodApp(workloads, name, storage_class=language)) as url:
+        run(PARALLEL_CASES, E2E_APPS=url, E2E_CONTROL=driver.control_endpoint)
+
+    assert out_of_band() == before
+    assert not driver.control.faults.ListFaults().faults
+    workloads.assert_writable(f"{language}-eni")
+    workloads.assert_writable("bystander")
+
+
+def test_partitioned_node_does_not_block_other_nodes_and_recovers(
+    environment, workloads, driver, controller_node, other_node
+):
+    hold_publish(driver, workloads, "cut-off", other_node)
 
     with environment.real.partitioned(other_node):
         workloads.create("unaffected", controller_node)
@@ -166,9 +188,9 @@ def test_partitioned_node_does_not_block_other_nodes_and_recovers(
 
 @pytest.mark.parametrize("victim", ["agent", "kubelet", "controller"])
 def test_publish_completes_after_agent_kubelet_or_controller_is_killed(
-    environment, base, workloads, control, controller_node, other_node, victim
+    environment, base, workloads, driver, controller_node, other_node, victim
 ):
-    hold_publish(control, workloads, victim, other_node)
+    hold_publish(driver, workloads, victim, other_node)
 
     if victim == "agent":
         environment.real.kill_container(
@@ -181,6 +203,8 @@ def test_publish_completes_after_agent_kubelet_or_controller_is_killed(
             controller_node, container_id(pod_on(base, CONTROLLER, controller_node), "mockdriver")
         )
 
+    volume = {"volume_id": workloads.volume_id(victim)}
+    driver.calls("NodePublishVolume", request=volume, code="OK").wait(timeout_seconds=300)
     workloads.assert_writable(victim)
     workloads.assert_writable("bystander")
 

@@ -3,9 +3,10 @@
 from cluster.cluster import Cluster
 from cluster.namespace import Namespace
 from cluster.node import Node
-from cluster.objects.kinds import CLAIM, VOLUME
+from cluster.objects.kinds import CLAIM, POD, VOLUME
 from cluster.objects.pods import pod
 from cluster.objects.volumes import claim_of_class
+from cluster.waiting import wait_until
 
 
 class Workloads:
@@ -40,3 +41,29 @@ class Workloads:
     def volume_id(self, name: str) -> str:
         volume = self.namespace.get(CLAIM, name)["spec"]["volumeName"]
         return str(self.namespace.get(VOLUME, volume)["spec"]["csi"]["volumeHandle"])
+
+
+class PodApp:
+    """A claim and a pod, as the app of a test in tests/go/portable."""
+
+    def __init__(self, workloads: Workloads, name: str, storage_class: str) -> None:
+        self._workloads, self._namespace = workloads, workloads.namespace
+        self._name, self._storage_class = name, storage_class
+
+    def create(self) -> str:
+        self._namespace.create(claim_of_class(self._name, self._storage_class))
+        wait_until(
+            lambda: self._namespace.get(CLAIM, self._name)["status"]["phase"] == "Bound",
+            f"the claim {self._name} is bound",
+        )
+        return self._workloads.volume_id(self._name)
+
+    def start(self, node: str) -> None:
+        selector = {"kubernetes.io/hostname": node}
+        self._namespace.create(pod(self._name, claims=[self._name], node_selector=selector))
+
+    def ready(self) -> None:
+        self._namespace.wait_until_ready(self._name)
+
+    def stop(self) -> None:
+        self._namespace.delete(POD, self._name)
