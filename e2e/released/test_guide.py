@@ -1,4 +1,4 @@
-"""Follow docs/deploy.md, with the unmodified manifests, on the cluster that it starts."""
+"""Follow the deployment guides, with the unmodified manifests, on the cluster that they start."""
 
 import json
 import re
@@ -10,10 +10,12 @@ from cluster.installation import DRIVER_NAME
 from e2e.released.clusters import start_cluster
 from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import commands_of, mismatches
-from tools.go_toolchain import go, go_environment
+from tests.go.go_commands import go_variables
+from tools.go_toolchain import go
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
 STEPS = [block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes]
+TEST_GUIDE = blocks_of("docs/guides/test-a-deployed-driver.md")
 FULL_OVERLAY, KEP_OVERLAY = (
     block for block in blocks_of("docs/reference/manifests.md") if "cluster" in block.attributes
 )
@@ -33,11 +35,20 @@ kubectl wait volumesnapshot/demo --for=jsonpath={.status.readyToUse}=true --time
 
 def go_exports():
     """The shell has its own HOME, so give it the Go that built the sidecars, and its modules."""
-    command = [go(), "env", "-json", "GOENV", "GOMODCACHE", "GOPATH", "GOTOOLCHAIN"]
-    settings = json.loads(subprocess.check_output(command, env=go_environment()))
+    names = ("CGO_ENABLED", "GOCACHE", "GOENV", "GOFLAGS", "GOMODCACHE", "GOPATH", "GOTOOLCHAIN")
+    command = [go(), "env", "-json", *names]
+    settings = json.loads(subprocess.check_output(command, env=go_variables()))
     return [
         f"export PATH=$PATH:{shlex.quote(str(go().parent))}",
         *(f"export {name}={shlex.quote(value)}" for name, value in settings.items()),
+    ]
+
+
+def port_forward_loop():
+    (loop,) = (block.text for block in TEST_GUIDE if block.language == "sh")
+    return [
+        f"({loop}) >forward.log 2>&1 &",
+        "until grep -qs Forwarding forward.log; do sleep 0.1; done",
     ]
 
 
@@ -51,7 +62,8 @@ def follow(run, blocks):
         *(command for command in commands if command.startswith("ctl()")),
     ]
     for block in blocks:
-        differences = mismatches(commands_of(block), before="\n".join(before))
+        script = [*before, *(port_forward_loop() if block in TEST_GUIDE else ())]
+        differences = mismatches(commands_of(block), before="\n".join(script))
         assert not differences, "\n\n".join(differences)
 
 
@@ -71,7 +83,11 @@ def test_full_overlay_takes_a_snapshot_after_the_documented_commands(start):
 def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start, work_directory):
     run = start_cluster(start, "--empty")
 
-    follow(run, STEPS)
+    # To save an installation, the guide for tests runs before the scenario is replaced.
+    edit = next(index for index, block in enumerate(STEPS) if "apply -k .\n" in block.text)
+    tests = [block for block in TEST_GUIDE if "cluster" in block.attributes]
+
+    follow(run, [*STEPS[:edit], *tests, *STEPS[edit:]])
 
     objects = run.run_script(f"kubectl get {KINDS} --namespace=kube-system -o name")
     nodes = run.run_script("kubectl get nodes,csinodes -o jsonpath={..labels}{..drivers}")
