@@ -50,7 +50,7 @@ def test_no_list(kep):
     node.register()
 
     kep.expect_counts(node, 3)
-    assert "published_volumes" not in kep.calls(LOOKUP, code="OK")[0].response
+    assert "published_volumes" not in kep.calls(LOOKUP, code="OK").list()[0].response
 
 
 def test_zero_limit(kep):
