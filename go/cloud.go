@@ -104,7 +104,8 @@ func (driver *Driver) Fill(t testing.TB, instance string) []string {
 	return decode[[]string](t, driver.control(t, "Cloud/FillInstance", Fields{"id": instance})["disks"])
 }
 
-// AddNetworkInterfaces adds network interfaces (ENIs) to an instance, even if no slot is free.
+// AddNetworkInterfaces adds network interfaces (ENIs) to an instance, even if no slot is free. They
+// use slots only if the instance's type shares its slots with them.
 func (driver *Driver) AddNetworkInterfaces(t testing.TB, instance string, count int) {
 	t.Helper()
 	driver.changeNetworkInterfaces(t, "Cloud/AddNetworkInterface", instance, count)

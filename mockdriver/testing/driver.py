@@ -244,7 +244,7 @@ class Driver(ServerProcess):
         self.control.verify_rules(ignore=ignore, preset=preset, enable=enable)
 
     def mark(self) -> int:
-        """Return the newest call's sequence number, to pass as `after` later."""
+        """Return the newest call's sequence number, or -1 if there is none, to pass as `after`."""
         return self.control.mark()
 
     def expect_no_leaks(
