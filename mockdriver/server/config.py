@@ -71,10 +71,10 @@ class ServerConfig:
         return replace(load(shipped.DEFAULT, flags), instance_template=template)
 
     def joining_nodes(self, loaded: LoadedScenario) -> list[str]:
-        """Return the IDs in --nodes that join from the template. A pattern makes no node join."""
+        """Return the IDs in --nodes that join from the template. Patterns and `a,b` do not."""
         if loaded.instance_template is None:
             return []
-        ids = [text for text in self.node_patterns if set(text).isdisjoint("*?[")]
+        ids = [text for text in self.node_patterns if set(text).isdisjoint("*?[,")]
         return [id for id in ids if id not in loaded.instances]
 
 

@@ -73,8 +73,6 @@ def _mapping_to_dict(value: object) -> object:
 class ServeOptions(TypedDict, total=False):
     """The options of `mockdriver serve`, as keyword arguments."""
 
-    attach_limit: int
-    """Give each node room for this many volumes. The scenario must set no limits of its own."""
     capabilities: Mapping[str, bool]
     """Capabilities to enable or disable, for example `{"GET_NODE_INFO": False}`."""
     driver_name: str
@@ -83,6 +81,8 @@ class ServeOptions(TypedDict, total=False):
     """The instance that the Node service runs on. Defaults to the scenario's first instance."""
     nodes: str | Sequence[str]
     """The nodes to serve on separate sockets, as IDs or glob patterns such as "*"."""
+    attach_limit: int
+    """Give each node room for this many volumes. The scenario must set no limits of its own."""
     node_info_reply: Literal["omit", "full", "misleading"]
     """How NodeGetInfo responds when `controller_get_node_info` is set."""
     node_mounts: Literal["bind", "directory", "none"]

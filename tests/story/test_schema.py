@@ -23,13 +23,13 @@ def problems(value, schema):
 def data_of(text: str) -> Any:
     """Parse a scenario with a plain YAML parser, for validation against the JSON schema.
 
-    A null value becomes {}. The exceptions are `effective_limit` and `slots`, where null means no
-    limit, so the key is dropped.
+    A null value becomes {}. The exceptions are `effective_limit`, `slots` and `type`, where null
+    means no limit, so the key is dropped.
     """
 
     def normalize(value: Any) -> Any:
         if isinstance(value, dict):
-            nullable = {"effective_limit", "slots"}
+            nullable = {"effective_limit", "slots", "type"}
             return {
                 key: {} if item is None else normalize(item)
                 for key, item in value.items()
