@@ -122,11 +122,9 @@ def check_mutable(
         if key.startswith(KUBERNETES_PREFIX):
             continue
         match = _find(key, mutable, ignore_case=rules.mutable_ignores_case)
-        supported = mutable if listed is None else listed
-        if key not in supported and not _find(
-            key, supported, ignore_case=rules.mutable_ignores_case
-        ):
-            raise _unknown_key("mutable_parameters", key, supported)
+        is_listed = listed is not None and (key in listed or _find(key, listed, ignore_case=False))
+        if not (match if listed is None else is_listed):
+            raise _unknown_key("mutable_parameters", key, mutable if listed is None else listed)
         if match is not None:
             _check_value(f"mutable_parameters[{key}]", value, mutable[match])
     if strict:

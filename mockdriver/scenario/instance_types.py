@@ -71,7 +71,7 @@ def definition_warnings(
         and not store.type_users(name)
         and (usual := usual_spelling(store, name))
     ):
-        yield "", f"this defines a new type, and does not change {quoted(usual)}"
+        yield "", Notice(f"this defines a new type, and does not change {quoted(usual)}")
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:

@@ -103,7 +103,7 @@ def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
     """Apply the locations that names imply, unless the rest of the file contradicts them.
 
     For example, an instance cannot move to the zone in its ID if its disk is in another zone. It
-    then stays in the default zone, and gets a warning.
+    then stays in the default zone, and gets a notice.
     """
     if (candidate := located(model)) is not model:
         with suppress(ScenarioErrors):

@@ -73,7 +73,7 @@ class ResourceWarnings:
         if type_.slots is None and self._provider.type_by_rule(type_.name) is None:
             for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
                 if getattr(type_, key) > getattr(self._provider.slot_rules, key):
-                    yield key, "has no effect without slots"
+                    yield key, Notice("has no effect without slots")
 
     def _instance(self, instance: Instance) -> Messages:
         yield from self._location(instance)
@@ -106,7 +106,10 @@ class ResourceWarnings:
         for zone in snapshot.zones:
             is_further = self._provider.is_further_zone(zone, region.region)
             if zone not in self._store.zones and (region.zones_are_fixed or not is_further):
-                yield "zones", unknown_name("zone", zone, (item.name for item in self._store.zones))
+                yield (
+                    "zones",
+                    Notice(unknown_name("zone", zone, (item.name for item in self._store.zones))),
+                )
 
     def _location(self, resource: Instance | Disk) -> Messages:
         yield from self.zones("zone", [resource.zone])
@@ -114,16 +117,17 @@ class ResourceWarnings:
         if named != resource.zone and (
             named in self._store.zones or self._provider.region_of(named)
         ):
-            yield "id", f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"
+            yield (
+                "id",
+                Notice(f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"),
+            )
 
     def zones(self, key: str, zones: Iterable[str]) -> Messages:
         region = self._store.region.region
         for zone in zones:
             yield from placeholders(key, [zone])
             if self._provider.region_of(zone) not in (None, region):
-                yield key, f"{quoted(zone)} is not in the cloud's region, {quoted(region)}"
-            elif zone != zone.lower() and zone.lower() in self._store.zones:
-                yield key, Notice(f"{quoted(zone)} and {quoted(zone.lower())} are different zones")
+                yield key, Notice(f"{quoted(zone)} is not in the cloud's region, {quoted(region)}")
 
     def _topology(self, segments: Mapping[str, str], *zones: str) -> Messages:
         """Check the extra segments of a resource that is in `zones`, or else in any zone."""

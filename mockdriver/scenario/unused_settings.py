@@ -46,7 +46,7 @@ _REQUIREMENTS = {
     "cloud.disk_types.*.topology": _TOPOLOGY,
     "cloud.instance_template.topology": _TOPOLOGY,
     "cloud.instances.*.topology": _TOPOLOGY,
-    "cloud.instances.*.health": ("node.GET_STORAGE_HEALTH",),
+    "cloud.instances.*.health": ("node.GET_STORAGE_HEALTH", "node.GET_VOLUME_HEALTH"),
     "cloud.disks.*.health": (
         "controller.GET_VOLUME_HEALTH",
         "controller.LIST_VOLUME_HEALTH",

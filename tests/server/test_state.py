@@ -76,7 +76,7 @@ def test_acknowledged_changes_survive_20_kills() -> None:
 @pytest.mark.parametrize(
     ("flags", "exit_code"),
     [
-        (("--nodes", "unknown"), 1),
+        (("--nodes", "unknown*"), 1),
         (("--endpoint", "missing/csi.sock"), 1),
         (("--control-endpoint", "stdout"), 1),
         (("--metrics", "127.0.0.1"), 1),
