@@ -31,14 +31,14 @@ NO_FLAGS = Flags()
 
 
 def with_attach_limit(cloud: CloudModel, limit: int) -> CloudModel:
-    """Give each node `limit` slots that only volumes use.
+    """Give each node slots for `limit` volumes and for its first network interface.
 
     Raises InvalidInput if the scenario or its provider sets a limit too.
     """
     profile = provider(cloud.provider)
     slots = InstanceTypeModel(
-        slots=limit,
-        network_interfaces_share_slots=False,
+        slots=limit + 1,
+        network_interfaces_share_slots=True,
         boot_disk_uses_slot=False,
         gpus=0,
         local_disks=0,
@@ -49,7 +49,7 @@ def with_attach_limit(cloud: CloudModel, limit: int) -> CloudModel:
     for name in (*used, *cloud.instance_types):
         own_limit = profile.instance_type(name, types.get(name)).slots
         is_real = name not in types and profile.name_parts(name) is not None
-        is_from_export = ATTACH_LIMIT_TYPE in cloud.instance_types and own_limit == limit
+        is_from_export = ATTACH_LIMIT_TYPE in cloud.instance_types and own_limit == limit + 1
         if is_real or (own_limit is not None and not is_from_export):
             raise InvalidInput(
                 (),

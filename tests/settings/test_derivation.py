@@ -104,10 +104,10 @@ def test_suggestion_is_the_same_instance_type(provider, typed, real):
         loads(f"cloud: {{provider: {provider}, instances: {{type: {typed}}}}}")
 
 
-def test_attach_limit_leaves_all_slots_to_volumes():
+def test_attach_limit_is_the_number_of_free_slots():
     store = loads("cloud: {provider: aws, instances: {id: a}}", flags=Flags(3)).start.store
     instance = store.instances["a"]
-    assert (store.type_of(instance).slots, store.slot_users(instance)) == (3, 0)
+    assert store.type_of(instance).slots - store.slot_users(instance) == 3
 
 
 @pytest.mark.parametrize("name", ["kep-6011-example", "gpu-uses-a-slot"])
