@@ -23,7 +23,7 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
-from mockdriver.cloud.disk_defaults import with_replicas
+from mockdriver.cloud.disk_defaults import default_disk_zone, with_replicas
 from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
@@ -360,7 +360,8 @@ class CloudService:
         if template is not None and self._state.joins(request.id):
             plan = plan_from_template(cloud, template, request.id, fields)
         else:
-            plan = plan_instance(model, request.id, zone=self._zone_for(request.id))
+            zone = usable_zone_in_id(cloud, request.id) or cloud.settings.default_zone
+            plan = plan_instance(model, request.id, zone=zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, warning = self._resolve(plan.instance.type)
@@ -411,11 +412,6 @@ class CloudService:
         required(request, "id")
         self._admit(request.id)
         return pb.FillInstanceResponse(disks=self._operator.fill_instance(request.id))
-
-    def _zone_for(self, id: str) -> str:
-        """Return the zone of a new instance or disk whose request names none."""
-        cloud = self._state.cloud
-        return usable_zone_in_id(cloud, id) or cloud.settings.default_zone
 
     def _admit(self, node_id: str) -> None:
         """Let a node join, so that a test can prepare it before the CO's first call."""
@@ -473,14 +469,14 @@ class CloudService:
         required(request, "id")
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(DiskModel, _new_resource_fields(request))
-        disk = record(Disk, model, zone=model.zone or self._zone_for(model.id))
+        cloud = self._state.cloud
+        zone = model.zone or usable_zone_in_id(cloud, model.id) or cloud.inspect(default_disk_zone)
+        disk = record(Disk, model, zone=zone)
         if not request.no_replica_zones:
-            disk = self._state.cloud.inspect(lambda store: with_replicas(store, disk))
+            disk = cloud.inspect(lambda store: with_replicas(store, disk))
         self._operator.add_disk(disk, check_room=not request.force)
         response = self._checked(disk)
-        if model.zone is None and self._state.cloud.inspect(
-            lambda store: _is_unreachable(store, disk)
-        ):
+        if model.zone is None and cloud.inspect(lambda store: _is_unreachable(store, disk)):
             _with_warning(response, unreachable_zone_notice(disk.zone), "zone")
         return response
 

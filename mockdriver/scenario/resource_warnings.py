@@ -73,7 +73,7 @@ class ResourceWarnings:
         if type_.slots is None and self._provider.type_by_rule(type_.name) is None:
             for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
                 if getattr(type_, key) > getattr(self._provider.slot_rules, key):
-                    yield key, Notice("has no effect without slots")
+                    yield key, "has no effect without slots"
 
     def _instance(self, instance: Instance) -> Messages:
         yield from self._location(instance)
@@ -106,10 +106,7 @@ class ResourceWarnings:
         for zone in snapshot.zones:
             is_further = self._provider.is_further_zone(zone, region.region)
             if zone not in self._store.zones and (region.zones_are_fixed or not is_further):
-                yield (
-                    "zones",
-                    Notice(unknown_name("zone", zone, (item.name for item in self._store.zones))),
-                )
+                yield "zones", unknown_name("zone", zone, (item.name for item in self._store.zones))
 
     def _location(self, resource: Instance | Disk) -> Messages:
         yield from self.zones("zone", [resource.zone])

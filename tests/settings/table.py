@@ -89,7 +89,7 @@ publish_two = ok(publish("v"), publish("w"))
 node_is_slow = mentions(csi("NodeGetStorageHealth"), "Slow")
 disk_is_slow = mentions(csi("ControllerGetVolumeHealth", volume_id="v"), "Slow")
 name_finds_v = field(create(), lambda item: item.volume_id == "v")
-add_c = control("Cloud.AddInstance", id="c")
+add_c = control("Cloud.AddInstance", id="c", zone="z1")
 attach_v = control("Cloud.Attach", instance="a", disk="v")
 attachment = control("Cloud.GetAttachment", instance="a", disk="v")
 

@@ -48,6 +48,8 @@ def messages_of(settings):
         ({"cloud.instances.0.boot_disk": "{node}-boot"}, "{node} is not replaced"),
         ({"cloud.instance_template.topology": {"host": "{node}"}}, "{node} is not replaced"),
         ({"cloud.disks.0.replica_zones": ["z1"]}, "the disk is zonal"),
+        ({"cloud.instance_types.t": {"gpus": 1}}, "gpus: has no effect without slots"),
+        ({"cloud.snapshots.0.zones": ["z9"]}, 'unknown zone "z9"'),
         ({"cloud.disks.0.type": "wide", "cloud.instances.1.zone": "z1"}, "only one zone"),
         ({"cloud.disks.0.boot": True, "cloud.disks.0.max_attachments": 2}, "on a boot disk"),
         (FAULT | {"faults.0.seed": 1}, "seed: has no effect"),
@@ -65,9 +67,7 @@ def test_unused_setting_warns(settings, text):
     [
         ({"cloud.instances.0.id": "p/zones/z2/instances/a"}, 'names the zone "z2"'),
         (AWS | {"cloud.region": "us-east-1", "cloud.disks.0.zone": "eu-west-2a"}, "not in the"),
-        ({"cloud.instance_types.t": {"gpus": 1}}, "gpus: has no effect without slots"),
         (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
-        ({"cloud.snapshots.0.zones": ["z9"]}, 'unknown zone "z9"'),
         ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
         ({"cloud.one_operation_per_instance": True}, "until transitions"),
         ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed disk"),
@@ -111,7 +111,7 @@ def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
     ("given", "rpc", "fields", "kind", "text"),
     [
         ({}, "ChangeInstance", {"id": "a", "topology": {ZONE_KEY: "z2"}}, "warnings", "is ignored"),
-        ({}, "AddDiskSnapshot", {"id": "x", "disk": "v", "zones": "z9"}, "notices", '"z9"'),
+        ({}, "AddDiskSnapshot", {"id": "x", "disk": "v", "zones": "z9"}, "warnings", '"z9"'),
         ({"faults": [FIRST]}, "CreateFault", SECOND, "warnings", "fault.calls"),
         (EBS, "ChangeDisk", {"id": "v", "health.Slow": "DEGRADED"}, "warnings", "has no effect"),
         (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
