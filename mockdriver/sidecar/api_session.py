@@ -186,7 +186,8 @@ def _with_resolved_plugins(files: str) -> str:
     """Make a credential plugin such as `./login` relative to its kubeconfig, as client-go does.
 
     kr8s would look in the working directory. `files` is a list like KUBECONFIG. The result adds a
-    temporary kubeconfig to it, which overrides the users that have such a plugin.
+    temporary kubeconfig to it, which overrides the users that have such a plugin. That file is
+    in the `_scratch_directory`, which is removed once the credentials are loaded.
     """
     users = []
     for path in (Path(name).expanduser() for name in files.split(os.pathsep)):
