@@ -32,7 +32,7 @@ FILES = {
     "text.yaml": "hello",
     "joined.yaml": CLASS + CLASS,
     "number.yaml": CLASS.replace("storage}", "storage, iops: 3000}"),
-    "zones.yaml": f"{CLASS}allowedTopologies: [{{matchLabelExpressions: []}}]",
+    "zones.yaml": f"{CLASS}allowedTopologies: [{{matchLabelExpressions: [{{key: zone}}]}}]",
 }
 
 
@@ -114,6 +114,13 @@ def test_error_does_not_show_the_value_of_a_secret(capsys, tmp_path, data):
     error = capsys.readouterr().err
     assert "class.yaml" in error
     assert "4711" not in error
+
+
+def test_class_may_select_the_zones_of_the_workloads(tmp_path):
+    key = "topology.mock-1.csi.example.com/zone"
+    (tmp_path / "zones.yaml").write_text(FILES["zones.yaml"].replace("zone", key))
+
+    assert command.main(["--classes=zones.yaml"]) == 0
 
 
 def test_directory_with_only_flags_still_applies_them(monkeypatch):

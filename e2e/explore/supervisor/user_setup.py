@@ -20,6 +20,9 @@ _CLASSES = (STORAGE_CLASS.name, SNAPSHOT_CLASS.name, GROUP_CLASS.name)
 _OWN_FIELDS = ("apiVersion", "metadata", "provisioner", "driver")
 """The fields that tie a class to the workload's driver."""
 
+_TOPOLOGY_DOMAIN = "example.com/"
+"""Every topology key of the nodes in scenario.yaml contains this."""
+
 _ORDINARY_INSTANCES = {"i-1", "i-2", "i-3", "i-4"}
 """The instances of scenario.yaml that any other can replace."""
 
@@ -85,9 +88,10 @@ def read_classes(file: str, *, has_scenario: bool = False) -> list[Json]:
         where = f"{file}: {manifest['kind']} {manifest['metadata']['name']!r}"
         if problem := next(_type_errors(manifest), None):
             raise ValueError(f"{where}: {problem}")
-        if manifest.get("allowedTopologies") and not has_scenario:
+        topologies = manifest.get("allowedTopologies")
+        if topologies and not has_scenario and _TOPOLOGY_DOMAIN not in str(topologies):
             raise ValueError(
-                f"{where}: allowedTopologies cannot match the workloads' own nodes; "
+                f"{where}: allowedTopologies has no key of the workloads' own nodes; "
                 "remove it, or describe your nodes with --scenario"
             )
     return manifests
