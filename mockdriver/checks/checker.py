@@ -11,7 +11,7 @@ from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
 from mockdriver.checks.optional.concurrency import VOLUME_RPCS
-from mockdriver.checks.origins import CREATED_KINDS, Origins, requested_resource
+from mockdriver.checks.origins import CREATED_KINDS, Origin, Origins
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import STEP_RPCS, Call
 from mockdriver.checks.tables import StoredTables, Tables
@@ -126,15 +126,15 @@ class RuleChecker:
                 table.touch(getattr(call.request, "volume_id", ""))
         self._stored.flush()
 
-    def _is_inferable(self, entry: Entry, call: Call, stored: StoredTables) -> bool:
+    def _is_inferable(
+        self, entry: Entry, call: Call, origin: Origin | None, stored: StoredTables
+    ) -> bool:
         """Return whether the state file's resources already show what a success told the CO."""
         if call.rpc not in _ROUTINE_RPCS or entry.faults or entry.notes or entry.warnings:
             return False
-        if call.rpc in CREATED_KINDS:
-            resource = requested_resource(call.rpc, call.request, call.node_id)
-            # A resource that was already there, such as a scenario's attachment, shows no call.
-            if self._origins.sequence_of(resource) <= self._stored_after:
-                return False
+        # A resource that was already there, such as a scenario's attachment, shows no call.
+        if call.rpc in CREATED_KINDS and (origin is None or origin.sequence <= self._stored_after):
+            return False
         id = getattr(call.request, "volume_id", "")
         return not (
             stored.is_outdated_by(("volumes", id), ("steps", id)) or self._retries.has_failures()
@@ -169,7 +169,9 @@ class RuleChecker:
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
+    def succeeded(
+        self, entry: Entry, call: Call, response: Message, data: bytes, origin: Origin | None
+    ) -> None:
         with self._lock:
             is_lookup = call.rpc == "ControllerGetNodeInfo"
             is_first_lookup = is_lookup and call.node_id not in self._history.lookups
@@ -178,7 +180,7 @@ class RuleChecker:
             self._history.succeed(call, response, data, has_fault=bool(entry.faults))
             if self._stored is not None and is_first_lookup:
                 self._stored.skip(("limits", call.node_id), ("node_topologies", call.node_id))
-        if self._stored is not None and not self._is_inferable(entry, call, self._stored):
+        if self._stored is not None and not self._is_inferable(entry, call, origin, self._stored):
             self.store(call)
 
     def rejected(self, entry: Entry, error: Exception) -> None:

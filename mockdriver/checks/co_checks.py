@@ -74,7 +74,7 @@ class CoChecks(CallObserver):
         self.rules.rejected(entry, error)
 
     def succeeded(self, entry: Entry, call: _Observed, response: Message, data: bytes) -> None:
-        self.rules.succeeded(entry, call.parsed, response, data)
+        self.rules.succeeded(entry, call.parsed, response, data, call.origin)
         self.origins.acknowledge(call.origin)
 
     def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:

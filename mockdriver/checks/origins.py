@@ -50,7 +50,7 @@ class Resource(NamedTuple):
     path: str = ""
 
 
-def requested_resource(rpc: str, request: Any, node_id: str) -> Resource:
+def _requested_resource(rpc: str, request: Any, node_id: str) -> Resource:
     """Identify the resource that a call of one of the CREATED_KINDS creates."""
     kind = CREATED_KINDS[rpc]
     if kind == "attachment":
@@ -189,7 +189,7 @@ class Origins:
         """
         if entry.rpc not in CREATED_KINDS:
             return None
-        resource = requested_resource(entry.rpc, request, entry.node_id or "")
+        resource = _requested_resource(entry.rpc, request, entry.node_id or "")
         if self._ids(resource):
             return self._records.get(resource)
         origin = Origin(resource, entry.sequence, weakref.ref(entry))
