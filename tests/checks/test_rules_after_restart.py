@@ -153,6 +153,21 @@ def test_only_deleting_the_same_name_permits_a_retry_after_a_crash(tmp_path, del
     assert co.control("Journal.VerifyRules").violations == expected
 
 
+def test_co_is_not_blamed_for_mounts_that_were_cleared_before_a_crash(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    use = {"volume_id": assert_ok(co.create_volume()).volume.volume_id}
+    use["volume_capability"] = CAPABILITY
+    assert_ok(co.send("ControllerPublishVolume", node_id="i-1", **use))
+    use["staging_target_path"] = str(tmp_path)
+    assert_ok(co.send("NodeStageVolume", **use))
+    co.control("State.ClearMounts")
+    co.kill_and_restart()
+
+    co.send("NodePublishVolume", target_path=f"{tmp_path}/pod", **use)
+
+    assert co.control("Journal.VerifyRules").violations == {}
+
+
 def test_retry_after_a_crash_withdraws_lost_expansion(tmp_path):
     co = RestartingOrchestrator(tmp_path / "db")
     volume = {"volume_id": assert_ok(co.create_volume()).volume.volume_id}
