@@ -44,6 +44,9 @@ caches-responses:
 placeholder-entry:
   fails: [test_publish_needs_entry]
   edits: {reconciler: {"self._events.failed(csinode, str(error))": "await self._write_entry(csinode, registration)"}}
+drops-metadata:
+  fails: [test_metadata_stays]
+  edits: {reconciler: {'patch = {"spec"': 'patch = {"metadata": {"ownerReferences": None}, "spec"'}}
 
 # Failed registrations
 
@@ -77,6 +80,9 @@ labels-after-entry:
 forgets-failed-write:
   fails: ["test_failed_write[csinodes]"]
   edits: {work_queue: {"if error is None or": "if error is None or isinstance(error, ApiError) or"}}
+no-timeout:
+  fails: [test_hung_registration]
+  edits: {csi_plugin: {"timeout=self._timeout": timeout=None}}
 
 # CSINode changes during a lookup
 
@@ -147,6 +153,12 @@ no-recording:
 lists-only-afterwards:
   fails: [test_detach_during_lookup, test_detach_began_earlier]
   edits: {attachments: {"yield managed": "yield managed; managed &= set(self._records.on_node(node))"}}
+exhaustion-ends-recording:
+  fails: [test_overlapping_lookups]
+  edits:
+    app: {"self._refreshes.add(task)": "self._refreshes.add(task); self._attachments.ended = True"}
+    attachments:
+      "yield managed": 'before = set(managed); yield managed; managed &= before if vars(self).pop("ended", False) else managed'
 never-forgets:
   fails: [test_recording_ends]
   edits: {attachments: {"self._records.forget(node, volume_id)": pass}}
@@ -156,6 +168,9 @@ never-forgets:
 error-before-refresh:
   fails: [test_refresh_before_error]
   edits: {proxy: {"_SECONDS = 5.0": "_SECONDS = 0"}}
+second-error-does-not-wait:
+  fails: [test_simultaneous_exhaustion]
+  edits: {work_queue: {"\"\"\"\n        if self._period and": "\"\"\"\n        if not self._nodes[name].lock.locked() and"}}
 refreshes-once:
   fails: [test_repeated_exhaustion]
   edits: {app: {"names_of(node_id)))": "names_of(node_id))); self._queue.set_period(None)"}}
@@ -200,6 +215,9 @@ refreshes-traditional-nodes:
 keeps-period:
   fails: ["test_period_changes[recreated]"]
   edits: {triggers: {"self._queue.set_period(None)": pass}}
+keeps-first-period:
+  fails: [test_new_period_value]
+  edits: {work_queue: {"seconds != self._period": "bool(seconds) != bool(self._period)"}}
 
 # Choices that the KEP allows. Every test must pass with them.
 

@@ -127,3 +127,13 @@ def test_failed_write(kep, resource):
 
     kep.expect_counts(node, 3)
     assert node.labels().get(kep.zone_key) == "a"
+
+
+def test_hung_registration(kep):
+    """A first lookup that gets no response times out, and is retried."""
+    kep.faults.add(LOOKUP, hold="forever", times=1)
+    node = kep.pending_node()
+
+    kep.start_attacher(timeout="3s")
+
+    kep.expect_counts(node, 3)

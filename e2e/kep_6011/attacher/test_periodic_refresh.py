@@ -6,7 +6,13 @@ from itertools import pairwise
 import pytest
 
 from cluster.objects.kinds import CSI_DRIVER
-from e2e.kep_6011.attacher.harness import LONGEST_INTERVAL, LOOKUP, MAX_QUICK_RETRIES, PERIOD
+from e2e.kep_6011.attacher.harness import (
+    LONG_PERIOD,
+    LONGEST_INTERVAL,
+    LOOKUP,
+    MAX_QUICK_RETRIES,
+    PERIOD,
+)
 from e2e.kep_6011.attacher.scripted_node import ABSENT
 
 NODES = 20
@@ -187,3 +193,18 @@ def test_period_changes(kep, namespace, change):
 
     set_period(PERIOD)
     kep.expect_counts(node, 3, 2)
+
+
+def test_new_period_value(kep, namespace):
+    """A period that changes from one value to another takes effect."""
+    kep.create_csi_driver(PERIOD)
+    kep.start_attacher()
+    node = kep.registered_node()
+
+    patch = {"spec": {"nodeAllocatableUpdatePeriodSeconds": LONG_PERIOD}}
+    namespace.api.patch(CSI_DRIVER, kep.name, patch)
+    kep.pause(intervals=1)  # A refresh that is already scheduled may still run.
+    kep.cloud.attach("i-1", "manual")
+    kep.pause(intervals=1)
+
+    assert node.counts() == [3]

@@ -109,6 +109,26 @@ def test_attach_and_detach(kep):
     assert_managed(kep, node, lookup)
 
 
+def test_overlapping_lookups(kep):
+    """A reactive lookup does not end the recording of a periodic lookup of the same node."""
+    kep.create_csi_driver(PERIOD)
+    kep.start_attacher("--retry-interval-start=60s")
+    node = kep.registered_node()
+    reply = {"published_volumes": ["boot-1", "manual", "vol-1"]}
+    lookup = kep.faults.hold(LOOKUP, reply=reply, times=1)
+    kep.wait_until_held(lookup)
+    exhausted = kep.faults.add(PUBLISH, code="RESOURCE_EXHAUSTED", times=1)
+    kep.start_attach("vol-2", node)
+    kep.wait("the failed attach", lambda: exhausted.acted)
+    kep.pause()
+
+    kep.attach("vol-1", node)
+    # Had the reactive lookup seen this disk, its write would make the held result obsolete.
+    kep.cloud.attach("i-1", "manual")
+
+    assert_managed(kep, node, lookup)
+
+
 def test_recording_ends(kep):
     """In later lookups, a detached volume that returns out of band is a non-CSI volume."""
     node = refreshed_node(kep)

@@ -25,6 +25,22 @@ def test_refresh_before_error(kep):
     assert revision(node.first_version_with(0)) < revision(failed), "the error came first"
 
 
+def test_simultaneous_exhaustion(kep):
+    """When two attaches fail together, the count is refreshed before either reports the error."""
+    kep.create_csi_driver(LONG_PERIOD)
+    kep.start_attacher()
+    node = kep.registered_node()
+    kep.pause()
+    kep.fill(node)
+    kep.faults.add(LOOKUP, delay="2s")
+
+    attachments = [kep.start_attach(disk, node) for disk in ("vol-1", "vol-2")]
+
+    failed = [kep.wait_for_error_code(attachment, RESOURCE_EXHAUSTED) for attachment in attachments]
+    kep.expect_counts(node, 3, 0)
+    assert revision(node.first_version_with(0)) < min(map(revision, failed)), "an error came first"
+
+
 def test_repeated_exhaustion(kep):
     """Each RESOURCE_EXHAUSTED causes a refresh, which subtracts only non-CSI volumes."""
     kep.create_csi_driver(LONG_PERIOD)

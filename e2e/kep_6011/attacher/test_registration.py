@@ -169,3 +169,16 @@ def test_publish_needs_entry(kep):
         assert kep.calls(PUBLISH).list() == []
 
     kep.wait_until_attached(attachment)
+
+
+def test_metadata_stays(kep):
+    """The CSINode keeps its owner and annotations."""
+    node = kep.pending_node()
+    node.touch()
+    before = node.csinode()["metadata"]
+
+    kep.start_attacher()
+
+    kep.expect_counts(node, 3)
+    for key in ("ownerReferences", "annotations"):
+        assert node.csinode()["metadata"].get(key) == before[key]
