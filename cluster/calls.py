@@ -110,7 +110,7 @@ class Calls:
                 yield Call(
                     rpc=entry["rpc"],
                     code=entry["code"],
-                    node_id=entry["node_id"] or None,
+                    node_id=entry["node_id"] or (entry["request"] or {}).get("node_id"),
                     request=entry["request"],
                     response=entry["response"],
                 )

@@ -27,7 +27,8 @@ SAVED_LOGS = CACHE / "kubernetes" / "logs"
 
 _PREFIX = "mock-e2e-"
 _LOCK = "lock"
-_MAX_SAVED_RUNS = 5
+_MAX_SAVED_RUNS = max(5, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "0")))
+"""Each parallel worker of pytest is a run, and must not remove the logs of the others."""
 _MAX_PARENT_BYTES = 20
 """A socket path is limited to 107 bytes, and the paths inside a run directory need most of them."""
 

@@ -22,7 +22,12 @@ from e2e.fixtures import (
     provisioner,
     run,
 )
-from e2e.reporting import pytest_runtest_makereport, pytest_terminal_summary
+from e2e.reporting import (
+    pytest_runtest_makereport,
+    pytest_sessionfinish,
+    pytest_terminal_summary,
+    pytest_testnodedown,
+)
 from e2e.running import start, work_directory
 
 __all__ = [
@@ -36,7 +41,9 @@ __all__ = [
     "nodes",
     "provisioner",
     "pytest_runtest_makereport",
+    "pytest_sessionfinish",
     "pytest_terminal_summary",
+    "pytest_testnodedown",
     "run",
     "start",
     "work_directory",

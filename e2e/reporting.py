@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import httpx
 import pytest
@@ -28,6 +28,9 @@ RUN = pytest.StashKey[RunDirectory]()
 
 LOGS = pytest.StashKey[Path]()
 """The directory with this session's logs. It is set only if they were saved."""
+
+_WORKER_LOGS = pytest.StashKey[list[str]]()
+"""The LOGS of the parallel workers, whose own output is not shown."""
 
 _SHOWN_CALLS = 60
 _SHOWN_LINES = 20
@@ -54,12 +57,24 @@ def pytest_runtest_makereport(
     return report
 
 
+@pytest.hookimpl(trylast=True)  # after the session's fixtures have saved the logs
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    if LOGS in session.config.stash and hasattr(session.config, "workeroutput"):
+        session.config.workeroutput["logs"] = str(session.config.stash[LOGS])
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    if logs := getattr(node, "workeroutput", {}).pop("logs", None):
+        node.config.stash.setdefault(_WORKER_LOGS, []).append(logs)
+
+
 def pytest_terminal_summary(
     terminalreporter: pytest.TerminalReporter, config: pytest.Config
 ) -> None:
-    """Print the log directory after a failed run."""
-    if LOGS in config.stash:
-        terminalreporter.write_line(f"logs of all programs: {config.stash[LOGS]}")
+    """Print the log directories after a failed run."""
+    for logs in filter(None, [config.stash.get(LOGS, None), *config.stash.get(_WORKER_LOGS, [])]):
+        terminalreporter.write_line(f"logs of all programs: {logs}")
 
 
 def environment_sections(environment: DriverEnvironment) -> list[tuple[str, str]]:
