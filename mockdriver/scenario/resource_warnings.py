@@ -114,16 +114,17 @@ class ResourceWarnings:
         if named != resource.zone and (
             named in self._store.zones or self._provider.region_of(named)
         ):
-            yield "id", f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"
+            yield (
+                "id",
+                Notice(f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"),
+            )
 
     def zones(self, key: str, zones: Iterable[str]) -> Messages:
         region = self._store.region.region
         for zone in zones:
             yield from placeholders(key, [zone])
             if self._provider.region_of(zone) not in (None, region):
-                yield key, f"{quoted(zone)} is not in the cloud's region, {quoted(region)}"
-            elif zone != zone.lower() and zone.lower() in self._store.zones:
-                yield key, Notice(f"{quoted(zone)} and {quoted(zone.lower())} are different zones")
+                yield key, Notice(f"{quoted(zone)} is not in the cloud's region, {quoted(region)}")
 
     def _topology(self, segments: Mapping[str, str], *zones: str) -> Messages:
         """Check the extra segments of a resource that is in `zones`, or else in any zone."""
