@@ -119,7 +119,7 @@ def test_scenario_example_marked_invalid_is_rejected(block: Block) -> None:
 )
 def test_python_example_is_run_by_a_command_on_its_page(block: Block) -> None:
     name = block.attributes["file"]
-    session = " ".join(command.text for command in session_of(block.document))
+    session = " ".join(command.text for command in COMMANDS if command.document == block.document)
     others = [other.text for other in blocks_of(block.document) if other.language == "python"]
 
     assert name in session or any(f"import {name.removesuffix('.py')}\n" in text for text in others)

@@ -79,6 +79,9 @@ EXPECTATIONS = {
 }
 
 
+CLOUD_COMMANDS = ("ctl add-eni", "ctl attach", "ctl call", "ctl fill", "ctl load")
+
+
 def commands(*prefixes):
     return sorted(command for command in COMMANDS if command.startswith(prefixes))
 
@@ -104,7 +107,7 @@ def advertised_capabilities(server):
 
 def test_every_checklist_command_is_covered_by_a_test():
     prefixes = ["serve --capability", "serve --node-info-reply misleading", "play"]
-    prefixes += [f"ctl {name}" for name in ("attach", "call", "expect", "fail", "hold")]
+    prefixes += [*CLOUD_COMMANDS, "ctl expect", "ctl fail", "ctl hold"]
 
     assert set(commands(*prefixes)) == COMMANDS
 
@@ -149,7 +152,7 @@ def test_documented_fault_triggers_on_the_next_call(serve, command):
             pending.cancel()
 
 
-@pytest.mark.parametrize("command", commands("ctl call", "ctl attach"))
+@pytest.mark.parametrize("command", commands(*CLOUD_COMMANDS))
 def test_documented_cloud_command_changes_the_exported_state(serve, command):
     server = serve()
     before = run(server, "ctl export").output
@@ -168,7 +171,7 @@ def test_documented_ctl_expect_command_passes_correct_calls_and_fails_incorrect_
     with server.connect() as client:
         for name in EXPECTATIONS[command.removeprefix("ctl expect ")][exit_code].split():
             if name == "overfill":
-                run(server, "ctl call ChangeInstanceType shared-25 slots=3")
+                run(server, f"ctl fill {NODE}")
                 run(server, "ctl call AddDisk vol-new zone=region-1a")
                 call(client.controller.ControllerPublishVolume, publish("vol-new", NODE))
             else:
