@@ -26,6 +26,7 @@ from mockdriver.control.diagnostics.presets import Preset
 from mockdriver.control.diagnostics.problems import claim_of, group_problems, problems_by_node
 from mockdriver.control.diagnostics.relevance import choose_timelines
 from mockdriver.control.diagnostics.timeline import Event, Selection
+from mockdriver.control.diagnostics.volumes import search_volumes
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
@@ -154,6 +155,12 @@ class DiagnosticsService:
             types=types,
             problems={item.id: problems[item.id] for item in page if item.id in problems},
         )
+
+    def SearchVolumes(
+        self, request: pb.SearchVolumesRequest, caller: CallContext
+    ) -> pb.SearchVolumesResponse:
+        limit = validate(_PageSize, request.limit, "limit") or DEFAULT_PAGE_SIZE
+        return self._state.cloud.inspect(partial(search_volumes, request.volume_id, limit))
 
     def _index(self, preset: Preset, changes: Iterable[Change] = ()) -> CallIndex:
         index = self._indexer.index(changes)
