@@ -62,6 +62,11 @@ class Tab:
         """Return an instance's slot diagram. Its ARIA label describes what occupies the slots."""
         return self.card(id).get_by_role("img")
 
+    def details(self, row: Any) -> Any:
+        """Select a row of the call list, and return the pane with its details."""
+        row.get_by_role("button").click()
+        return self.page.locator("#call-details")
+
     def dialog(self) -> Any:
         """Return the open instance dialog."""
         return self.page.get_by_role("dialog")

@@ -130,12 +130,12 @@ def test_failed_call_shows_its_request_and_error(tab: Tab) -> None:
 
     row = tab.page.locator("#call-list > li").filter(has_text="ControllerPublishVolume")
     expect(row.locator(".code")).to_have_text("NOT_FOUND")
-    row.locator("summary").click()
-    expect(row).to_contain_text('"password": "***stripped***"')
+    details = tab.details(row)
+    expect(details).to_contain_text('"password": "***stripped***"')
     assert "very-secret" not in tab.page.content()
-    expect(row).to_contain_text('"volume_id": "vol-none"')
-    expect(row).to_contain_text("disk 'vol-none' does not exist")
-    expect(row).to_contain_text(re.compile(r"attach vol-none, i-1 .* ms DiskNotFound"))
+    expect(details).to_contain_text('"volume_id": "vol-none"')
+    expect(details).to_contain_text("disk 'vol-none' does not exist")
+    expect(details).to_contain_text(re.compile(r"attach vol-none, i-1 .* ms DiskNotFound"))
 
 
 def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
@@ -236,7 +236,7 @@ def test_faults_show_counters_and_can_be_toggled(tab: Tab) -> None:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-2")
         assert call(client.controller.ControllerGetNodeInfo, request).code == "UNAVAILABLE"
         expect(fault).to_contain_text("fired 1 of 2, matched 1")
-        expect(tab.page.locator("#call-list > li").first).to_contain_text("fault: flaky")
+        expect(tab.page.locator("#call-list").get_by_title("fault: flaky")).to_have_text("F")
 
         switch.click()
 

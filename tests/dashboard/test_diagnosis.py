@@ -57,7 +57,7 @@ def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path)
         expect(calls).to_have_count(255)
         page.locator("#calls-code").select_option("errors")
         expect(calls.locator(".rpc")).to_have_text(["DeleteVolume", "ControllerPublishVolume"])
-        expect(calls.first.locator(".message")).to_contain_text("warning: delete-in-use")
+        expect(calls.first.get_by_title("warning: delete-in-use")).to_have_text("W")
         page.screenshot(path=tmp_path / "overview.png")
         page.locator("#calls-code").select_option("")
         page.locator("#calls-volume").fill("pvc-data")
@@ -105,8 +105,9 @@ def test_view_of_a_problem_can_be_linked_and_reloaded(open_tab):
         expect(cards.locator(".card-problems")).to_have_text(["1 spec violation", "1 error"])
         expect(page.locator("#type option")).to_have_text(["all", "m", "none"])
         expect(page.locator("#call-list > li").nth(5)).to_be_in_viewport()
-        page.locator("#call-list summary").first.click()
+        page.locator("#call-list button").first.click()
         expect(page.locator(".call-body").first).to_contain_text("from a local client")
+        page.keyboard.press("Escape")
 
         page.get_by_label("Type").select_option("m")
         page.locator("#calls-text").fill(f"{MARKUP}&view=#")
@@ -140,11 +141,12 @@ def test_violation_and_long_error_are_shown_in_full_as_text(tab, tmp_path):
         call(client.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest())
 
     expect(page.locator("#fault-list")).to_contain_text("waits 1ms to 2ms")
-    shown = page.locator("#call-list .message").last
+    shown = tab.details(page.locator(".call", has_text="CreateVolume")).locator(".message")
     expect(shown).to_have_text(f"{message}fault: slow")
     assert shown.evaluate("e => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight")
     expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 1 error")
     page.screenshot(path=tmp_path / "violation.png")
+    page.keyboard.press("Escape")
     page.locator("#problem-list > li").first.get_by_role("button", name="1 call").click()
     expect(page.locator("#call-list .rpc")).to_have_text(["DeleteVolume"])
 

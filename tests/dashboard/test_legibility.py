@@ -7,7 +7,7 @@ from csi_spec import csi_pb2
 from mockdriver.co.calling import call
 from mockdriver.journal.explanations import EXPLANATIONS
 from tests.dashboard.client import serve_dashboard
-from tests.requests import is_ready, publish
+from tests.requests import call_ok, create, is_ready, publish
 
 pytestmark = pytest.mark.browser
 
@@ -82,9 +82,10 @@ def test_call_that_is_a_violation_and_an_error_is_counted_once(open_tab, dashboa
 def test_rows_show_the_call_numbers_that_messages_cite(open_tab, dashboard, client):
     for _ in range(2):
         call(client.controller.ControllerPublishVolume, publish("vol-1", "i-full"))
-    rows = open_tab(dashboard).page.locator("#call-list summary")
+    tab = open_tab(dashboard)
+    rows = tab.page.locator("#call-list > li")
 
-    expect(rows.first).to_contain_text("the request repeats call 1,")
+    expect(tab.details(rows.first)).to_contain_text("the request repeats call 1,")
     expect(rows.locator(".number")).to_have_text(["call 2", "call 1"])
 
 
@@ -108,10 +109,11 @@ def test_call_names_its_fault_once(open_tab, dashboard, client):
     look_up(client)
     page = open_tab(dashboard).page
 
-    row = page.locator("#call-list > li")
-    row.locator("summary").click()
-    expect(row).to_contain_text("Request")
-    assert row.inner_text().count("fault-1") == 1
+    page.locator("#call-list button").click()
+    details = page.locator("#call-details")
+    expect(details).to_contain_text("Request")
+    assert details.inner_text().count("fault-1") == 1
+    details.get_by_role("button", name="Close").click()
     page.locator("#open-timeline").click()
     event = page.locator("#timeline-events > li").filter(has_text="call 1")
     assert event.inner_text().count("fault-1") == 1
@@ -235,3 +237,100 @@ def test_kubernetes_preset_tolerates_an_attachers_retries_in_every_view(
     expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 3 errors")
     page.locator("#open-timeline").click()
     expect(page.locator(f"#timeline-events {violation}")).to_have_count(1)
+
+
+NESTED_SCROLLBARS = """() => {
+    const scrolling = [...document.querySelectorAll("*")].filter((element) =>
+        element.scrollHeight > element.clientHeight
+        && (!element.parentElement || getComputedStyle(element).overflowY === "auto"));
+    return scrolling
+        .filter((inner) => scrolling.some((outer) => outer !== inner && outer.contains(inner)))
+        .map((element) => element.className);
+}"""
+
+
+def test_twenty_calls_fit_beside_the_details_without_nested_scrollbars(open_tab, dashboard, client):
+    for _ in range(8):
+        add_fault(dashboard, hold="lookup")
+    context = {f"key-{number}": "value" for number in range(80)}
+    request = publish("vol-1", "i-full", volume_context=context)
+    for _ in range(40):
+        call(client.controller.ControllerPublishVolume, request)
+    tab = open_tab(dashboard, viewport={"width": 1440, "height": 900})
+    page, rows = tab.page, tab.page.locator("#call-list > li")
+    expect(page.locator(".fault")).to_have_count(8)
+
+    details = tab.details(rows.first)
+
+    expect(details).to_contain_text("key-79")
+    for row in (rows.first, rows.nth(19)):
+        expect(row).to_be_in_viewport(ratio=0.99)
+    assert page.evaluate(NESTED_SCROLLBARS) == []
+    page.keyboard.press("ArrowDown")
+    expect(details.locator("h2")).to_have_text("Call 39: ControllerPublishVolume")
+    page.keyboard.press("Escape")
+    expect(details).to_be_hidden()
+    expect(rows.nth(1).get_by_role("button")).to_be_focused()
+
+
+def test_long_list_of_problems_starts_folded(open_tab, dashboard, client):
+    for code in ("UNAVAILABLE", "INTERNAL", "ABORTED", "UNKNOWN"):
+        add_fault(dashboard, code=code, times=1)
+        look_up(client)
+    page = open_tab(dashboard).page
+    expect(page.locator(".problem-group:visible")).to_have_count(3)
+
+    page.get_by_role("button", name="Show all problems").click()
+
+    expect(page.locator(".problem-group:visible")).to_have_count(4)
+
+
+def test_open_details_get_the_response_when_the_call_ends(open_tab, dashboard, client):
+    add_fault(dashboard, rpc="Probe", code="", hold="probe")
+    probing = client.identity.Probe.future(csi_pb2.ProbeRequest())
+    tab = open_tab(dashboard)
+    details = tab.details(tab.page.locator(".call"))
+    expect(details.locator("#call-status")).to_have_text("held")
+
+    tab.page.get_by_role("button", name="Release barrier probe").click()
+
+    probing.result()
+    expect(details.locator("h3")).to_have_text(["Request", "Response"])
+
+
+def test_leaked_volume_is_listed_first_and_gcp_ids_are_short(open_tab):
+    scenario = "{scenario: gke, cloud: {provider: gcp, instances: [{attached: 5}]}}"
+    node = "projects/mock/zones/us-central1-a/instances/node-1"
+    with serve_dashboard(scenario=scenario) as dashboard, dashboard.server.connect() as client:
+        used, leaked = (
+            call_ok(client.controller.CreateVolume, create(name)).volume.volume_id
+            for name in ("<b>used</b>", "pvc-0b5e1f3c-7a41-4c0e-9d52-6f1e8a2b9c77")
+        )
+        call_ok(client.controller.ControllerPublishVolume, publish(used, node))
+        tab = open_tab(dashboard)
+        page, rows = tab.page, tab.page.locator("#volume-list tr")
+        short_used, short_leaked = (id.rpartition("/")[2] for id in (used, leaked))
+
+        expect(page.locator("#volumes-count")).to_have_text("3 of 8 volumes, 1 unattached")
+        expect(rows.first.locator("td")).to_have_text(
+            [short_leaked, "pvc-0b5e1f3c-7a…8a2b9c77", "unattached"]
+        )
+        expect(rows.nth(1).locator("td")).to_have_text([short_used, "<b>used</b>", "node-1"])
+        expect(page.locator(".call .about").first).to_have_text(f"{short_used} · node-1")
+        expect(tab.card("node-1")).to_have_attribute("title", node)
+        page.get_by_role("button", name="Show more").click()
+        expect(rows).to_have_count(8)
+        page.get_by_label("Search volumes").fill("PVC-0B")
+        expect(rows).to_have_count(1)
+        rows.get_by_role("button").click()
+        expect(page.locator("#timeline-title")).to_contain_text(leaked)
+
+
+def test_omitted_volume_list_is_not_shown_as_a_node_without_disks(open_tab, dashboard):
+    dashboard.call("State/LoadScenario", {"name": "no-published-volumes"})
+    tab = open_tab(dashboard)
+
+    expect(tab.card("i-worker-1").locator(".info > span")).to_have_text(
+        ["Effective limit 21", "21 reported, no volumes listed"]
+    )
+    expect(tab.open("i-worker-1").locator("#node-info")).to_contain_text("omitted, because")

@@ -1,12 +1,16 @@
 // The calls of the driver as they come, newest first.
 
 import { call, follow } from "./api.js";
+import { showDetails } from "./call-details.js";
 import { CallSearch } from "./call-search.js";
+import { annotations, duration, nodeInfoFlag, statusOf, timeOf } from "./call-text.js";
 import { byId, count, counted, h, say, setText } from "./dom.js";
+import { shortId } from "./ids.js";
 import { ageSeconds } from "./in-flight.js";
 
 const POLL_MILLISECONDS = 5000;
 const SAY_MILLISECONDS = 5000;
+const SYMBOLS = { fault: "F", violation: "V", warning: "W" };
 
 /** Shows calls. `onCall` is called with each that arrives or ends, `onLive` with the connection. */
 export class Calls {
@@ -17,6 +21,7 @@ export class Calls {
     this.onProblem = onProblem;
     this.search = new CallSearch({ onResult: () => this.#plan(), onProblem });
     this.rows = new Map();
+    this.selected = null; // the row whose details are open
     this.paused = false;
     this.planned = false;
     this.toSay = { ended: 0, failed: 0 };
@@ -46,6 +51,26 @@ export class Calls {
       this.#plan();
     });
     byId("clear-calls").addEventListener("click", () => this.#clear());
+    byId("call-close").addEventListener("click", () => this.select(null));
+    document.addEventListener("keydown", (event) => {
+      if (event.key === "Escape" && !document.querySelector("dialog[open]")) this.select(null);
+    });
+    byId("call-list").addEventListener("keydown", (event) => {
+      const row = event.target.closest("li");
+      const next = { ArrowUp: row.previousElementSibling, ArrowDown: row.nextElementSibling }[event.key];
+      if (!next) return;
+      event.preventDefault();
+      next.querySelector("button").click();
+    });
+  }
+
+  /** Open the details of a row, or close them with null. They stay open if the row leaves the list. */
+  select(row) {
+    this.selected?.button.setAttribute("aria-expanded", "false");
+    row?.button.setAttribute("aria-expanded", "true");
+    (row ?? this.selected)?.button.focus();
+    this.selected = row;
+    showDetails(row?.item, this.links);
   }
 
   #take(calls) {
@@ -66,6 +91,7 @@ export class Calls {
       this.onProblem(error);
       return;
     }
+    this.select(null);
     this.search.refresh();
     say(byId("said"), "Journal cleared.");
   }
@@ -98,10 +124,12 @@ export class Calls {
     shown.forEach((item, place) => {
       let row = this.rows.get(item.sequence);
       if (!row) {
-        row = new Row(this.links);
+        const wasSelected = this.selected?.item.sequence === item.sequence;
+        row = wasSelected ? this.selected : new Row(() => this.select(row === this.selected ? null : row));
         this.rows.set(item.sequence, row);
       }
-      row.show(item);
+      const hasChanged = row.show(item);
+      if (hasChanged && row === this.selected) showDetails(item, this.links);
       if (list.children[place] !== row.element) {
         list.insertBefore(row.element, list.children[place] ?? null);
       }
@@ -135,45 +163,41 @@ export class Calls {
   }
 }
 
-/** One call; opened, it shows request and response. */
+/** One call on one line. */
 class Row {
-  constructor(links) {
-    this.links = links;
-    this.message = h("span", { class: "message" });
+  constructor(onClick) {
+    this.flags = h("span", { class: "flags" });
     this.number = h("span", { class: "number" });
     this.time = h("span", { class: "time" });
     this.rpc = h("span", { class: "rpc" });
     this.about = h("span", { class: "about" });
     this.code = h("span", { class: "code" });
     this.took = h("span", { class: "took" });
-    this.body = h("div", { class: "call-body" });
-    this.details = h(
-      "details",
-      { ontoggle: () => this.#fill() },
-      h(
-        "summary", {}, this.number, this.time, this.rpc, this.about,
-        h("span", { class: "outcome" }, this.code, this.took), this.message,
-      ),
-      this.body,
+    this.button = h(
+      "button",
+      { type: "button", "aria-controls": "call-details", "aria-expanded": "false", onclick: onClick },
+      this.number, this.time, this.rpc, this.about, this.flags, this.code, this.took,
     );
-    this.element = h("li", { class: "call" }, this.details);
+    this.element = h("li", { class: "call" }, this.button);
     this.item = null;
   }
 
+  /** Update the row, and return whether the call has changed. */
   show(item) {
-    if (JSON.stringify(this.item) === JSON.stringify(item)) return;
+    if (JSON.stringify(this.item) === JSON.stringify(item)) return false;
     this.item = item;
     setText(this.number, `call ${item.sequence}`);
     setText(this.time, timeOf(item.start));
     setText(this.rpc, item.rpc);
-    const progress = item.held ? "held" : "in flight";
-    setText(this.code, item.code === "RUNNING" ? progress : item.code);
+    setText(this.code, statusOf(item));
+    this.code.title = item.message;
     this.code.dataset.kind =
       item.code === "OK" ? "ok" : item.code === "RUNNING" ? "running" : "error";
-    setText(this.about, about(item));
-    this.message.replaceChildren(onlyNamesFault(item) ? "" : item.message, ...annotations(item));
+    setText(this.about, about(item).map(shortId).join(" · "));
+    this.about.title = about(item).join(" · ");
+    this.flags.replaceChildren(...annotations(item).map(asSymbol));
     this.tick();
-    if (this.details.open) this.#fill();
+    return true;
   }
 
   tick() {
@@ -181,39 +205,17 @@ class Row {
     if (item.code !== "RUNNING") setText(this.took, duration(item.duration_seconds));
     else setText(this.took, `${ageSeconds(item)} s`);
   }
-
-  #fill() {
-    if (!this.details.open) return;
-    const { item } = this;
-    const parts = [["Request", json(item.request)]];
-    if (item.code === "OK") parts.push(["Response", json(item.response)]);
-    if (item.cloud_calls.length) {
-      parts.push(["Cloud API calls", item.cloud_calls.map(cloudCall).join("\n")]);
-    }
-    const facts = [`from ${item.peer === "unix:" ? "a local client" : item.peer}`];
-    const others = Number(item.calls_in_flight);
-    if (others) facts.push(`${counted(others, "other call", "other calls")} in flight`);
-    this.body.replaceChildren(
-      h("p", { class: "muted" }, facts.join(" · ")),
-      h("div", { class: "buttons" }, ...this.links({
-        volume: item.request?.volume_id || item.request?.source_volume_id || item.request?.snapshot_id
-          || (item.rpc === "CreateVolume" ? item.response?.volume?.volume_id || item.request?.name : ""),
-        node: item.request?.node_id || item.node_id,
-        sequence: item.sequence,
-      })),
-      ...parts.flatMap(([title, text]) => [h("h4", {}, title), h("pre", { tabindex: 0 }, text)]),
-    );
-  }
 }
 
 function about(item) {
   const { volume_id: volume, node_id: node, name } = item.request ?? {};
-  return [volume, name, node || item.node_id, nodeInfoFlag(item), returnedLimit(item)]
-    .filter(Boolean).join(" · ");
+  return [volume, name, node || item.node_id, nodeInfoFlag(item), returnedLimit(item)].filter(Boolean);
 }
 
-/** Return the KEP-6011 flag of a NodeGetInfo request, or "" if it is not set. */
-export const nodeInfoFlag = ({ request }) => (request?.controller_get_node_info ? "controller_get_node_info" : "");
+/** Return a one-letter form of an annotation, with its text as the tooltip. */
+function asSymbol({ dataset: { kind }, textContent: title }) {
+  return h("span", { class: "annotation", "data-kind": kind, role: "img", title }, SYMBOLS[kind]);
+}
 
 function returnedLimit(item) {
   if (item.code !== "OK" || !["NodeGetInfo", "ControllerGetNodeInfo"].includes(item.rpc)) return "";
@@ -221,37 +223,4 @@ function returnedLimit(item) {
   if (limit) return `limit ${limit}`;
   // With the flag, the node leaves the limit to the controller.
   return nodeInfoFlag(item) ? "" : "no limit";
-}
-
-/** Return a label for each fault, violation and warning of a call. */
-export function annotations({ faults, notes, warnings }) {
-  return [
-    ["fault", "fault", faults],
-    ["violation", "spec violation", notes],
-    ["warning", "warning", warnings],
-  ].flatMap(([kind, heading, texts]) =>
-    texts.map((text) => h("span", { class: "annotation", "data-kind": kind }, `${heading}: ${text}`)));
-}
-
-/** Return whether a call has the default message of a fault, which its annotation would repeat. */
-export const onlyNamesFault = ({ faults, message }) => faults.some((name) => message === `fault ${name}`);
-
-function cloudCall({ api, ids, duration_seconds: seconds, error }) {
-  return `${api} ${ids.join(", ")} ${duration(seconds)}${error ? ` ${error}` : ""}`;
-}
-
-const json = (value) => JSON.stringify(value ?? {}, null, 2);
-
-export function timeOf(timestamp) {
-  const time = new Date(timestamp);
-  const two = (number) => String(number).padStart(2, "0");
-  return `${two(time.getHours())}:${two(time.getMinutes())}:${two(time.getSeconds())}`
-    + `.${String(time.getMilliseconds()).padStart(3, "0")}`;
-}
-
-/** Write a duration with about three digits: 0.35 ms, 12 ms, 2.1 s. */
-export function duration(seconds) {
-  if (seconds < 0.01) return `${(seconds * 1000).toFixed(2)} ms`;
-  if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
-  return `${seconds < 10 ? seconds.toFixed(1) : Math.round(seconds)} s`;
 }

@@ -2,6 +2,7 @@
 
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
+import { shortId } from "./ids.js";
 import { preset } from "./preset.js";
 import { draw, formulaOf, keyOf, limitOf, placeOf, slotsOf, usersOf } from "./slots.js";
 import { showUsage } from "./usage.js";
@@ -202,7 +203,7 @@ export class Cloud {
 /** One instance. Its elements stay, so that focus and animations do. */
 class Card {
   constructor(id, onOpen) {
-    this.button = h("button", { type: "button", class: "open" }, id);
+    this.button = h("button", { type: "button", class: "open" }, shortId(id));
     this.place = h("p", { class: "muted place" });
     this.stopped = h("p", { class: "stopped" }, "Stopped");
     this.problems = h("p", { class: "buttons card-problems" });
@@ -211,7 +212,7 @@ class Card {
     this.beside = h("p", { class: "muted beside" });
     this.info = h("p", { class: "info" });
     this.element = h(
-      "li", { class: "card", onclick: onOpen },
+      "li", { class: "card", title: id, onclick: onOpen },
       h("div", { class: "card-head" }, h("h3", {}, this.button), this.used),
       this.problems, this.place, this.stopped, this.slots, this.beside, this.info,
     );
@@ -286,7 +287,7 @@ function isHealthy(instance) {
 function beside(instance) {
   const users = usersOf(instance).filter((user) => !user.usesSlot);
   const interfaces = users.filter((user) => user.kind === "interface").length;
-  const parts = users.filter((user) => user.kind !== "interface").map((user) => user.id);
+  const parts = users.filter((user) => user.kind !== "interface").map((user) => shortId(user.id));
   if (interfaces) parts.push(counted(interfaces, "interface", "interfaces"));
   return parts.length ? `Not using a slot: ${parts.join(", ")}` : "";
 }

@@ -2,6 +2,7 @@
 
 import { batch, call, isMissing, Refused } from "./api.js";
 import { byId, count, counted, h, say, setText, throttled } from "./dom.js";
+import { shortPaths } from "./ids.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 250;
@@ -188,7 +189,7 @@ function isExhausted({ times, acted, calls, matched }) {
 
 function matchesWhat(fault) {
   const parts = [fault.rpc || `cloud API ${fault.cloud_api}`];
-  if (fault.node_id) parts.push(`on ${fault.node_id}`);
+  if (fault.node_id) parts.push(`on ${shortPaths(fault.node_id)}`);
   for (const [path, value] of Object.entries(fault.request)) parts.push(`with ${path} ${value}`);
   if (fault.calls) parts.push(`calls ${fault.calls}`);
   if (fault.probability !== undefined) parts.push(`with probability ${fault.probability}`);

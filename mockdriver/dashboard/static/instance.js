@@ -2,6 +2,7 @@
 
 import { batch, call, Refused } from "./api.js";
 import { byId, count, h, say, setText } from "./dom.js";
+import { shortId } from "./ids.js";
 import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, placeOf, usersOf } from "./slots.js";
 import { setParameters } from "./url.js";
 
@@ -115,6 +116,8 @@ export class InstanceDialog {
     const max = Number(info.max_volumes_per_node);
     const found = limitOf(instance, info);
     const ids = info.published_volumes;
+    const hasDisks = instance.attachments.some((item) => item.uses_slot && item.state === "attached");
+    const noIds = hasDisks ? "omitted, because the driver subtracts non-CSI attachments itself" : "none";
     const topology = Object.entries(info.accessible_topology);
     byId("node-info").replaceChildren(
       h("dt", {}, "Effective limit"),
@@ -122,7 +125,7 @@ export class InstanceDialog {
       h("dt", {}, "max_volumes_per_node"),
       h("dd", {}, max === 0 ? "0 (unspecified)" : count(max)),
       h("dt", {}, `published_volumes (${count(ids.length)})`),
-      h("dd", {}, ids.length ? h("ul", { class: "ids" }, ...ids.map((id) => h("li", {}, id))) : "none"),
+      h("dd", {}, ids.length ? h("ul", { class: "ids" }, ...ids.map((id) => h("li", { title: id }, shortId(id)))) : noIds),
       h("dt", {}, "accessible_topology"),
       h("dd", {}, topology.length
         ? h("ul", { class: "ids" }, ...topology.map(([key, value]) => h("li", {}, `${key}: ${value}`)))
@@ -135,7 +138,7 @@ export class InstanceDialog {
     return h(
       "tr", {},
       h("td", {}, h("span", { class: `dot ${user.kind}`, "aria-hidden": "true" }), nameOf(user)),
-      h("td", { class: "id" }, user.id),
+      h("td", { class: "id", title: user.id }, shortId(user.id)),
       h("td", {}, diskFacts(this.disks.get(user.id))),
       h("td", {}, state),
       h("td", {}, user.usesSlot ? "yes" : "no"),

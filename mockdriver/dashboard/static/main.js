@@ -10,6 +10,7 @@ import { InstanceDialog } from "./instance.js";
 import { Problems } from "./problems.js";
 import { TimelineDialog } from "./timeline.js";
 import { parameter, restoreFields } from "./url.js";
+import { Volumes } from "./volumes.js";
 
 const PROBLEM_MILLISECONDS = 8000;
 const THEMES = ["system", "light", "dark"];
@@ -75,6 +76,7 @@ function startKeys() {
     const typing = event.target.closest("input, select, textarea, dialog");
     if (event.key === "/" && !typing && !event.ctrlKey && !event.metaKey && !event.altKey) {
       event.preventDefault();
+      calls.select(null); // The details cover the search field.
       showFilters("search-form");
       byId("search").focus();
     }
@@ -86,6 +88,7 @@ async function startOver(question, rpc, request, done) {
   if (!confirm(question)) return;
   try {
     await call(rpc, request);
+    calls.select(null);
     say(byId("said"), done);
   } catch (error) {
     showProblem(error);
@@ -96,6 +99,7 @@ async function startOver(question, rpc, request, done) {
 function refreshAll() {
   calls.search.refresh();
   problems.refreshSoon();
+  volumes.refreshSoon();
   faults.refresh();
   cloud.refresh();
 }
@@ -146,6 +150,7 @@ const cloud = new Cloud({
   onProblem: showProblem,
   onSummary: showFacts,
 });
+const volumes = new Volumes({ onTimeline: (names) => timeline.open(names), onProblem: showProblem });
 const faults = new Faults({ onProblem: showProblem });
 const calls = new Calls({
   links,
@@ -170,5 +175,6 @@ cloud.start();
 calls.start();
 faults.start();
 problems.start();
+volumes.start();
 if (parameter("instance")) dialog.open(parameter("instance"));
 timeline.restore();

@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, count, counted, h, setText, throttled } from "./dom.js";
+import { shortId, shortPaths } from "./ids.js";
 import { preset } from "./preset.js";
 
 const POLL_MILLISECONDS = 2500;
@@ -33,6 +34,11 @@ export class Problems {
   /** `links` returns timeline buttons, and `onSearch` lists the calls of a group. */
   constructor({ links, onSearch, onProblem }) {
     this.#handlers = { links, onSearch, onProblem };
+    byId("problems-more").addEventListener("click", ({ currentTarget: button }) => {
+      const isExpanded = button.ariaExpanded !== "true";
+      button.ariaExpanded = String(isExpanded);
+      setText(button, isExpanded ? "Show fewer problems" : "Show all problems");
+    });
   }
 
   start() {
@@ -84,10 +90,10 @@ export class Problems {
         h("span", { class: "muted" }, overlapOf(group)),
       ),
       group.explanation ? h("p", {}, group.explanation) : null,
-      h("p", { class: "muted" }, latestOf(group)),
+      h("p", { class: "muted" }, shortPaths(latestOf(group))),
       h("div", { class: "buttons" }, ...links({
         volume: group.volume_id,
-        volumeName: group.claim ? `PVC ${group.claim}` : group.volume_name,
+        volumeName: group.claim ? `PVC ${group.claim}` : shortId(group.volume_name),
         node: group.node_id,
         sequence: group.sequence,
       })),

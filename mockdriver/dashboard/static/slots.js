@@ -74,12 +74,13 @@ export function limitOf(instance, info) {
     .filter((attachment) => !attachment.boot && !attachment.out_of_band)
     .map((attachment) => attachment.disk));
   const others = info.published_volumes.filter((id) => !own.has(id)).length;
-  return { limit: Math.max(0, max - others), max, others };
+  return { limit: Math.max(0, max - others), max, others, listed: info.published_volumes.length };
 }
 
 /** Show how the effective limit is calculated: "23 reported − 2 non-CSI attachments". */
-export const formulaOf = ({ max, others }) =>
-  `${count(max)} reported − ${counted(others, "non-CSI attachment", "non-CSI attachments")}`;
+export const formulaOf = ({ max, others, listed }) => (listed
+  ? `${count(max)} reported − ${counted(others, "non-CSI attachment", "non-CSI attachments")}`
+  : `${count(max)} reported, no volumes listed`);
 
 /** Describe what a pending transition is waiting for. */
 export const pendingOf = ({ waitsFor }) =>

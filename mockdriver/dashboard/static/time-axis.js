@@ -1,6 +1,6 @@
 // Draws marks on a horizontal time axis, with one lane for each kind of event.
 
-import { timeOf } from "./calls.js";
+import { timeOf } from "./call-text.js";
 import { h } from "./dom.js";
 
 const PIXELS_PER_TICK = 160;

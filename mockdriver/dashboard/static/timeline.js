@@ -1,8 +1,9 @@
 // The timeline dialog: the events of a volume or a node, on a time axis and as a list.
 
 import { call } from "./api.js";
-import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./calls.js";
+import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./call-text.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
+import { shortId, shortPaths } from "./ids.js";
 import { preset } from "./preset.js";
 import { drawTimeAxis } from "./time-axis.js";
 import { parameter, saveFields, setParameters } from "./url.js";
@@ -76,14 +77,14 @@ export class TimelineDialog {
    * Empty names are skipped. `volumeName` is shown after the volume's ID.
    */
   links({ volume = "", volumeName = "", node = "", sequence = "" }) {
-    const labels = { volume: volumeName ? `${volume} (${volumeName})` : volume, node };
+    const labels = { volume: shortId(volume) + (volumeName && ` (${volumeName})`), node: shortId(node) };
     return Object.entries({ volume, node }).filter(([, name]) => name).map(([kind, name]) => h(
       "button",
       {
         type: "button",
         class: "small timeline-link",
         "aria-label": `Timeline of ${kind} ${labels[kind]}`,
-        title: `Show the timeline of this ${kind}`,
+        title: `Show the timeline of ${name}`,
         onclick: () => this.open({ [kind]: name, sequence }),
       },
       `${kind} ${labels[kind]}`,
@@ -183,7 +184,7 @@ export class TimelineDialog {
       h("span", { class: "muted" }, label),
       h(
         "div", { class: "event-text" },
-        h("p", {}, h("b", {}, event.rpc), ` ${summaryOf(event)}`),
+        h("p", {}, h("b", {}, event.rpc), ` ${shortPaths(summaryOf(event))}`),
         ...(item ? annotations(item) : []),
         h("div", { class: "buttons" }, ...links),
       ),
