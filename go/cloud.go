@@ -98,7 +98,13 @@ func (driver *Driver) SetSlots(t testing.TB, instanceType string, slots int) {
 	driver.control(t, "Cloud/ChangeInstanceType", Fields{"name": instanceType, "slots": slots})
 }
 
-// AddNetworkInterfaces adds network interfaces to an instance, even if no slot is free.
+// Fill attaches a new disk out of band to each free slot of an instance, and returns the disks' IDs.
+func (driver *Driver) Fill(t testing.TB, instance string) []string {
+	t.Helper()
+	return decode[[]string](t, driver.control(t, "Cloud/FillInstance", Fields{"id": instance})["disks"])
+}
+
+// AddNetworkInterfaces adds network interfaces (ENIs) to an instance, even if no slot is free.
 func (driver *Driver) AddNetworkInterfaces(t testing.TB, instance string, count int) {
 	t.Helper()
 	driver.changeNetworkInterfaces(t, "Cloud/AddNetworkInterface", instance, count)
@@ -112,7 +118,7 @@ func (driver *Driver) RemoveNetworkInterfaces(t testing.TB, instance string, cou
 
 func (driver *Driver) changeNetworkInterfaces(t testing.TB, method, instance string, count int) {
 	t.Helper()
-	if count < 1 { // The server would treat 0 as 1.
+	if count < 1 { // Release 0.5.0 would treat 0 as 1.
 		t.Fatalf("invalid count %d; expected 1 or more", count)
 	}
 	driver.control(t, method, Fields{"instance": instance, "count": count})

@@ -24,12 +24,20 @@ var pool struct {
 	idle []*pooledServer
 }
 
+// usedStateFiles is the set of --state files from which a new server would inherit a test's cloud.
+var usedStateFiles sync.Map
+
 // Reuse is like Start, but borrows an idle server that was started with the same flags, and resets
 // it to its scenario. It starts a server only if none is idle, so parallel tests never share one.
 //
 // The server returns to the pool when the test ends, and stops when the test binary exits. Stop
 // every client of Driver.Endpoint before the test ends, or its calls will reach the next test.
 func Reuse(t testing.TB, options ...string) *Driver {
+	t.Helper()
+	return reuse(t, options).checkScenario(t)
+}
+
+func reuse(t testing.TB, options []string) *Driver {
 	t.Helper()
 	if driver := exploredDriver(t, options); driver != nil {
 		return driver
@@ -57,7 +65,16 @@ func borrow(options []string) (*pooledServer, error) {
 		started.stop()
 		return nil, fmt.Errorf("a reused server needs the control API on its CSI endpoint: %w", err)
 	}
-	return &pooledServer{server: started, key: key}, nil
+	pooled := &pooledServer{server: started, key: key}
+	if stateFile := absolute(optionValue(options, "state")); stateFile != "" {
+		if _, used := usedStateFiles.LoadOrStore(stateFile, true); used {
+			if err := pooled.reset(); err != nil {
+				pooled.stop()
+				return nil, err
+			}
+		}
+	}
+	return pooled, nil
 }
 
 // poolKey describes everything that a server reads at startup.

@@ -11,10 +11,11 @@ from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
 from mockdriver.checks.optional.concurrency import VOLUME_RPCS
-from mockdriver.checks.origins import Origins
+from mockdriver.checks.origins import CREATED_KINDS, Origin, Origins
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import STEP_RPCS, Call
 from mockdriver.checks.tables import StoredTables, Tables
+from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
@@ -86,6 +87,7 @@ class RuleChecker:
         self._origins = origins
         self._lock = runtime.lock()
         self._stored: StoredTables | None = None
+        self._stored_after = 0
         self._start_history()
         self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
@@ -108,7 +110,7 @@ class RuleChecker:
             response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
             self._history.add_node_topology(node_id, response)
             self.optional.succeed(Call("ControllerGetNodeInfo", None, node_id, 0), response, data)
-        self._stored = stored
+        self._stored, self._stored_after = stored, after
         stored.follow(self.tables())
         self._history.resume(after)
         self._retries.resume()
@@ -124,9 +126,14 @@ class RuleChecker:
                 table.touch(getattr(call.request, "volume_id", ""))
         self._stored.flush()
 
-    def _is_inferable(self, entry: Entry, call: Call, stored: StoredTables) -> bool:
+    def _is_inferable(
+        self, entry: Entry, call: Call, origin: Origin | None, stored: StoredTables
+    ) -> bool:
         """Return whether the state file's resources already show what a success told the CO."""
         if call.rpc not in _ROUTINE_RPCS or entry.faults or entry.notes or entry.warnings:
+            return False
+        # A resource that was already there, such as a scenario's attachment, shows no call.
+        if call.rpc in CREATED_KINDS and (origin is None or origin.sequence <= self._stored_after):
             return False
         id = getattr(call.request, "volume_id", "")
         return not (
@@ -154,13 +161,17 @@ class RuleChecker:
         self._record(entry, fields.check(call, self._history.capabilities))
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
+                if entry.deadline and entry.deadline.is_abandoned():
+                    return call  # The history may already include the CO's later calls.
                 for check in checks:
                     for finding in check(call, self._history, self._driver):
                         self._journal.note(entry, finding)
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
+    def succeeded(
+        self, entry: Entry, call: Call, response: Message, data: bytes, origin: Origin | None
+    ) -> None:
         with self._lock:
             is_lookup = call.rpc == "ControllerGetNodeInfo"
             is_first_lookup = is_lookup and call.node_id not in self._history.lookups
@@ -169,7 +180,7 @@ class RuleChecker:
             self._history.succeed(call, response, data, has_fault=bool(entry.faults))
             if self._stored is not None and is_first_lookup:
                 self._stored.skip(("limits", call.node_id), ("node_topologies", call.node_id))
-        if self._stored is not None and not self._is_inferable(entry, call, self._stored):
+        if self._stored is not None and not self._is_inferable(entry, call, origin, self._stored):
             self.store(call)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
@@ -188,6 +199,8 @@ class RuleChecker:
     def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
         """Record an error. `call` is None if the request was rejected before it was checked."""
         self.rejected(entry, error)
+        if entry.deadline and entry.deadline.is_abandoned():
+            error, code = CallerGone("the CO never received the error"), "CANCELLED"
         if call is None:
             request = parse_message(entry.request_type, entry.request_bytes)
             if request is None or entry.omitted_bytes:

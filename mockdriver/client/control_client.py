@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
-from typing import Literal, Self, TypedDict, Unpack
+from typing import Any, Literal, Self, TypedDict, Unpack
 
 import grpc
 
@@ -18,7 +19,7 @@ from mockdriver.client.marks import Numbering, current_number
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.client.timeline import Timeline, missing_events
-from mockdriver.client.warning_reporter import WarningReporter
+from mockdriver.client.warning_reporter import WarningReporter, response_warnings
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
 
@@ -88,6 +89,19 @@ class Cloud(control_rpcs.Cloud):
         )
         return response.attachment if response.HasField("attachment") else None
 
+    def fill(self, instance: str) -> list[str]:
+        """Attach a new disk out of band to each free slot, and return the disks' IDs."""
+        return list(self.FillInstance(id=instance).disks)
+
+    def add_eni(self, instance: str, count: int = 1) -> list[str]:
+        """Add network interfaces (ENIs), even if no slot is free, and return their IDs."""
+        added = self.AddNetworkInterface(instance=instance, count=count).network_interfaces
+        return [interface.id for interface in added]
+
+    def remove_eni(self, instance: str, id: str = "") -> None:
+        """Remove the network interface (ENI) with this ID, or else the newest one."""
+        self.RemoveNetworkInterface(instance=instance, id=id)
+
 
 @with_attributes(deprecated.STATE)
 class State(control_rpcs.State):
@@ -127,9 +141,10 @@ class ControlClient:
         self.warnings = WarningReporter(strict)
         """Reports warnings for convenience methods such as `calls` and `faults.add`.
 
-        Calling an RPC directly reports nothing: its warnings are only a field of the response.
+        The RPCs of `cloud` report their warnings as notices. Other RPCs only return them.
         """
-        connection = Connection(endpoint, deadline_seconds, ControlError)
+        connection = self._connection = Connection(endpoint, deadline_seconds, ControlError)
+        connection.on_response = partial(_report_cloud_warnings, self.warnings)
         self._is_closed = False
         self._numbering = Numbering()
         self.endpoint = connection.endpoint
@@ -188,7 +203,7 @@ class ControlClient:
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
         the documented deviations of Kubernetes. `enable` lists optional checks, such as
-        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
+        "no-backoff" or "all". They report warnings, so they raise only in strict mode.
         """
         result = self.journal.VerifyRules(
             ignore=_as_list(ignore), preset=preset, enable=_as_list(enable)
@@ -229,6 +244,11 @@ class ControlClient:
 
     def __repr__(self) -> str:
         return f"<ControlClient {self.endpoint}>"
+
+
+def _report_cloud_warnings(reporter: WarningReporter, path: str, response: Any) -> None:
+    if ".Cloud/" in path:
+        reporter.notify([*response_warnings(response), *getattr(response, "notices", ())])
 
 
 def _as_list(names: Sequence[str]) -> list[str]:

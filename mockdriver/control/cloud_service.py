@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
 from math import ceil
 from operator import attrgetter
-from typing import Annotated, Any
-
-from pydantic import Field
+from typing import Any
 
 from mockdriver.cloud import (
     Attachment,
@@ -20,18 +19,21 @@ from mockdriver.cloud import (
     Instance,
     InstanceState,
     InstanceType,
+    Region,
     Zone,
     slots,
 )
+from mockdriver.cloud.disk_defaults import default_disk_zone, with_replicas
 from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import message, required, to_dict
 from mockdriver.control.paging import build_page
-from mockdriver.control.updates import apply_changes
+from mockdriver.control.updates import InterfaceCount, apply_changes, scenario_fields
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.region_info import RegionInfo
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import DriverError
 from mockdriver.scenario import instance_types
@@ -48,24 +50,23 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
-from mockdriver.scenario.driver_model import reason_problems
+from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
 from mockdriver.scenario.joining import plan_from_template
+from mockdriver.scenario.locations import usable_zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.unused_settings import resource_messages, unreachable_zone_notice
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import InvalidInput
+from mockdriver.validation.errors import InvalidInput, Notice
 from mockdriver.validation.field_types import Id, Tags, format_wait
 from mockdriver.validation.models import validate
-
-MAX_INTERFACES_PER_REQUEST = 1_000
-"""The maximum number of network interfaces that one request can add or remove."""
 
 DEFAULT_PAGE_SIZE = 1_000
 
 _UNLIMITED = 1_000_000
 """The default page size for small records. It is so high that only the byte limit ends a page."""
 
-_Count = Annotated[int, Field(ge=0, le=MAX_INTERFACES_PER_REQUEST)]
+_DRIVER_TAG_PREFIX = "csi-"
 
 Rpc = Callable[["CloudService", Any, CallContext], Any]
 
@@ -148,17 +149,33 @@ class CloudService:
         return pb.CloudSettings(**data(self._state.cloud.settings, CloudSettingsModel))
 
     def ChangeCloudSettings(self, request: pb.CloudSettings, caller: CallContext) -> Any:
-        changes = {key: value or None for key, value in to_dict(request).items()}
+        changes = scenario_fields(request)
         settings = self._operator.change_settings(
-            lambda current: apply_changes(current, CloudSettingsModel, changes)
+            lambda current: apply_changes(
+                current, CloudSettingsModel, changes, merge_maps=request.merge_maps
+            )
         )
-        return pb.CloudSettings(**data(settings, CloudSettingsModel))
+        return self._checked(settings, changes)
 
     # --------------------------------------------------------------- converting records to messages
 
     def _describe(self, find: Callable[[Store], object]) -> Any:
         """Look up a record and convert it to a message, with its current related resources."""
         return self._state.cloud.inspect(lambda store: self._message(store, find(store)))
+
+    def _checked(self, record: object, changed: Collection[str] | None = None) -> Any:
+        """Describe a new record with its warnings, or a record with those of its `changed` keys."""
+        if isinstance(record, Region):
+            response = pb.CloudSettings(**data(record, CloudSettingsModel))
+        else:
+            response = self._describe(lambda _: record)
+        messages = self._state.cloud.inspect(
+            lambda store: list(resource_messages(record, store, self._state.loaded))
+        )
+        for key, text in messages:
+            if changed is None or (key in changed and key != "id"):
+                _with_warning(response, text, key)
+        return response
 
     def _message(self, store: Store, record: object) -> Any:
         match record:
@@ -179,7 +196,7 @@ class CloudService:
                 return message(pb.DiskSnapshot, record, waits_for=waits_for, **_sizes(record))
             case Attachment():
                 return self._attachment(store, record)
-        return message(getattr(pb, type(record).__name__), record, warnings=None)
+        return message(getattr(pb, type(record).__name__), record)
 
     def _instance(self, store: Store, instance: Instance) -> pb.Instance:
         type_, attachments = store.type_of(instance), store.attachments_on(instance.id)
@@ -195,7 +212,6 @@ class CloudService:
             gpus=type_.gpus,
             local_disks=type_.local_disks,
             slot_users=store.slot_users(instance),
-            warnings=None,
         )
 
     def _attachment(self, store: Store, item: Attachment) -> pb.Attachment:
@@ -218,9 +234,14 @@ class CloudService:
         zone = self._operator.add_zone(validate(Id, request.name, "name"))
         return self._describe(lambda _: zone)
 
-    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> None:
+    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> Any:
         required(request, "name")
         self._operator.remove_zone(request.name, force=request.force)
+        response = pb.RemoveZoneResponse()
+        if RegionInfo(self._state.cloud).new_zones([request.name]):
+            text = "CreateVolume adds this zone again on request, unless the scenario lists zones"
+            _with_warning(response, Notice(text), "name")
+        return response
 
     ListInstanceTypes = _list(pb.ListInstanceTypesResponse)
 
@@ -246,26 +267,35 @@ class CloudService:
         return self._state.cloud.inspect(resolve)
 
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: CallContext) -> Any:
-        fields = to_dict(request.instance_type, "name", "warnings")
+        fields = scenario_fields(request.instance_type, "name")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
         provider_name = self._state.cloud.settings.provider
         model = provider(provider_name).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
-        warning = instance_types.lost_limit_warning(provider_name, name, declared)
-        return _with_warning(self._describe(lambda _: type_), warning)
+        response = self._checked(type_)
+        for key, text in self._state.cloud.inspect(
+            lambda store: list(instance_types.definition_warnings(store, name, declared))
+        ):
+            _with_warning(response, text, key)
+        return response
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
-        changes = to_dict(request, "name", "warnings")
+        changes = scenario_fields(request, "name")
         new_type, warning = self._resolve(request.name)
-        type_ = self._operator.change_type(
-            request.name,
-            lambda current: apply_changes(current, InstanceTypeModel, changes),
-            new_type=new_type,
-        )
-        return _with_warning(self._describe(lambda _: type_), "" if "slots" in changes else warning)
+        profile = provider(self._state.cloud.settings.provider)
+
+        def update(current: InstanceType) -> InstanceType:
+            new = apply_changes(current, InstanceTypeModel, changes, merge_maps=request.merge_maps)
+            has_real_limits = current.disk_types == profile.disk_limits(current.name, current.slots)
+            if has_real_limits and "disk_types" not in changes:
+                return replace(new, disk_types=profile.disk_limits(new.name, new.slots))
+            return new
+
+        type_ = self._operator.change_type(request.name, update, new_type=new_type)
+        return _with_warning(self._checked(type_, changes), "" if "slots" in changes else warning)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -278,10 +308,17 @@ class CloudService:
 
     def AddDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
-        model = validate(DiskTypeModel, to_dict(request, "name"))
+        model = validate(DiskTypeModel, scenario_fields(request, "name"))
         type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
-        self._operator.add_disk_type(type_, replaces=self._provider_disk_type(type_.name))
-        return self._describe(lambda _: type_)
+        real = self._provider_disk_type(type_.name)
+        self._operator.add_disk_type(type_, replaces=real)
+        response = self._checked(type_)
+        if real is not None and real.replicas > 1 and not request.HasField("replicas"):
+            text = (
+                f"defaults to 1, but the replaced type had {real.replicas}; ChangeDiskType keeps it"
+            )
+            _with_warning(response, Notice(text), "replicas")
+        return response
 
     def _provider_disk_type(self, name: str) -> DiskType | None:
         """Return the provider's definition of a disk type, or None if it has none.
@@ -296,11 +333,14 @@ class CloudService:
 
     def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
+        changes = scenario_fields(request, "name")
         type_ = self._operator.change_disk_type(
             request.name,
-            lambda current: apply_changes(current, DiskTypeModel, to_dict(request, "name")),
+            lambda current: apply_changes(
+                current, DiskTypeModel, changes, merge_maps=request.merge_maps
+            ),
         )
-        return self._describe(lambda _: type_)
+        return self._checked(type_, changes)
 
     def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -312,47 +352,41 @@ class CloudService:
     GetInstance = _get("instances", "id")
 
     def AddInstance(self, request: pb.Instance, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         fields = _new_resource_fields(request)
-        if "network_interface_count" in fields:
-            if "network_interfaces" in fields:
-                problem = "cannot be combined with network_interfaces"
-                raise InvalidInput(("network_interface_count",), problem)
-            count = fields.pop("network_interface_count")
-            fields["network_interfaces"] = validate(_Count, count, "network_interface_count")
         cloud, template = self._state.cloud, self._state.loaded.instance_template
-        model = validate(NewInstance, fields)
+        has_limit = self._state.loaded.flags.attach_limit is not None
+        model = validate(NewInstance, {"type": ATTACH_LIMIT_TYPE if has_limit else None} | fields)
         if template is not None and self._state.joins(request.id):
             plan = plan_from_template(cloud, template, request.id, fields)
         else:
-            plan = plan_instance(model, request.id, zone=cloud.settings.default_zone)
+            zone = usable_zone_in_id(cloud, request.id) or cloud.settings.default_zone
+            plan = plan_instance(model, request.id, zone=zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, warning = self._resolve(plan.instance.type)
         instance = add_instance(cloud, plan, new_type=new_type, force=request.force)
-        return _with_warning(self._describe(lambda _: instance), warning)
+        return _with_warning(self._checked(instance), warning)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         self._admit(request.id)
-        changes = to_dict(request, "force")
-        if "type" in changes:
-            changes["type"] = request.type or None
+        changes = scenario_fields(request)
         # The instance's current type may have been removed from the cloud. The instance can keep
         # it, so resolve the type only if the request changes it.
         old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
         new_type, warning = self._resolve(None if request.type == old_type else changes.get("type"))
         instance = self._operator.change_instance(
             request.id,
-            lambda current: apply_changes(current, NewInstance, changes),
+            lambda current: apply_changes(
+                current, NewInstance, changes, merge_maps=request.merge_maps
+            ),
             new_type=new_type,
             force=request.force,
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return _with_warning(self._describe(lambda _: instance), warning)
+        return _with_warning(self._checked(instance, changes), warning)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -432,32 +466,43 @@ class CloudService:
     GetDisk = _get("disks", "id")
 
     def AddDisk(self, request: pb.Disk, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(DiskModel, _new_resource_fields(request))
-        zone = model.zone or self._state.cloud.inspect(lambda store: store.region.default_zone)
+        cloud = self._state.cloud
+        zone = model.zone or usable_zone_in_id(cloud, model.id) or cloud.inspect(default_disk_zone)
         disk = record(Disk, model, zone=zone)
+        if not request.no_replica_zones:
+            disk = cloud.inspect(lambda store: with_replicas(store, disk))
         self._operator.add_disk(disk, check_room=not request.force)
-        return self._describe(lambda _: disk)
+        response = self._checked(disk)
+        if model.zone is None and cloud.inspect(lambda store: _is_unreachable(store, disk)):
+            _with_warning(response, unreachable_zone_notice(disk.zone), "zone")
+        return response
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
-        _warn_about_reasons(request.health)
         required(request, "id")
-        changes = to_dict(request, "force", "set_tags", "remove_tags")
-        if "type" in changes:
-            changes["type"] = request.type or None
+        changes = scenario_fields(request, "set_tags", "remove_tags")
         set_tags = validate(Tags, dict(request.set_tags), "set_tags")
 
         def update(current: Disk) -> Disk:
-            tags = {**changes.get("tags", current.tags), **set_tags}
+            keeps_all = request.merge_maps or "tags" not in changes
+            kept = {
+                key: value
+                for key, value in current.tags.items()
+                if keeps_all or key.startswith(_DRIVER_TAG_PREFIX)
+            }
+            tags = kept | (changes.get("tags") or {}) | set_tags
             remaining = {
                 key: value for key, value in tags.items() if key not in request.remove_tags
             }
-            return apply_changes(current, DiskModel, {**changes, "tags": remaining})
+            disk = apply_changes(current, DiskModel, {**changes, "tags": remaining})
+            if disk.type == current.type or request.no_replica_zones:
+                return disk
+            return with_replicas(self._state.cloud.core.store, disk)
 
         disk = self._operator.change_disk(request.id, update, force=request.force)
-        return self._describe(lambda _: disk)
+        return self._checked(disk, changes)
 
     def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: CallContext) -> None:
         required(request, "id")
@@ -479,7 +524,7 @@ class CloudService:
         except DriverError:
             self._operator.remove_snapshot(snapshot.id, force=True)
             raise
-        return self._describe(lambda _: snapshot)
+        return self._checked(snapshot)
 
     def RemoveDiskSnapshot(
         self, request: pb.RemoveDiskSnapshotRequest, caller: CallContext
@@ -568,18 +613,27 @@ class CloudService:
     def SetQuota(self, request: pb.SetQuotaRequest, caller: CallContext) -> pb.Api:
         required(request, "api")
         name = validate(ApiName, request.api, "api")
-        model = validate(QuotaModel, to_dict(request.quota), "quota")
+        fields = to_dict(request.quota)
+        model = validate(QuotaModel, fields, "quota")
+        previous = data_without_defaults(self._state.cloud.api.quota(name), QuotaModel)
         self._state.cloud.api.set_quota(name, model.quota())
         response = next(api for api in self._apis() if api.name == name)
         for key, text in model.ignored_keys(name):
-            _with_warning(response, f"quota.{key}: {text}")
+            _with_warning(response, text, f"quota.{key}")
+        if fields and (removed := [key for key in previous if key not in fields]):
+            text = f"SetQuota replaces all settings of {name}, so it removed {', '.join(removed)}"
+            _with_warning(response, Notice(text), "quota")
         return response
 
     def _apis(self) -> Iterator[pb.Api]:
         api = self._state.cloud.api
         for meter in api.meters():
             quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
-            yield message(pb.Api, meter, quota=quota, warnings=())
+            yield message(pb.Api, meter, quota=quota)
+
+
+def _is_unreachable(store: Store, disk: Disk) -> bool:
+    return len(store.instances) > 0 and all(item.zone not in disk.zones for item in store.instances)
 
 
 def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
@@ -593,26 +647,26 @@ def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     return format_wait(item.pending.remaining(store.now_seconds))
 
 
-def _with_warning(response: Any, warning: str) -> Any:
-    if warning:
-        logging.getLogger("mockdriver").warning("%s", warning)
-        response.warnings.append(warning)
+def _with_warning(response: Any, warning: str, key: str = "") -> Any:
+    """Log a warning or a Notice about a key, and add it to a response. "" adds nothing."""
+    text = f"{key}: {warning}" if key else warning
+    if isinstance(warning, Notice):
+        logging.getLogger("mockdriver").warning("notice: %s", text)
+        response.notices.append(text)
+    elif warning:
+        logging.getLogger("mockdriver").warning("%s", text)
+        response.warnings.append(text)
     return response
-
-
-def _warn_about_reasons(health: Iterable[str]) -> None:
-    for problem in reason_problems(health):
-        logging.getLogger("mockdriver").warning("%s", problem)
 
 
 def _new_resource_fields(request: Any) -> dict[str, Any]:
     """Return the fields of an Add request, treating empty strings as unset."""
-    return {key: value for key, value in to_dict(request, "force").items() if value != ""}
+    return {key: value for key, value in scenario_fields(request).items() if value != ""}
 
 
 def _interface_count(request: Any) -> int:
     required(request, "instance")
-    count: int = validate(_Count, request.count, "count")
+    count: int = validate(InterfaceCount, request.count, "count")
     if request.id and count > 1:
         raise InvalidInput(("count",), f"must be 1 when id is set, got {count}")
-    return count or 1
+    return count if request.HasField("count") and not request.id else 1

@@ -21,12 +21,12 @@ from mockdriver.client import (
     Held,
     Timeline,
 )
-from mockdriver.client.control_client import Clock, Cloud, LeakKind
+from mockdriver.client.control_client import DEADLINE_SECONDS, Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.marks import Numbering
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.rpc import Connection, open_channel
+from mockdriver.client.rpc import Connection, open_channel, reconnect
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import state_pb2
 from mockdriver.deprecated import Attribute, with_attributes
@@ -34,7 +34,6 @@ from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.explored import ExploredProcess, NotExplored
 from mockdriver.testing.options import (
     CONTROL_SOCKET,
-    DEFAULT_SCENARIO,
     GRACE_SECONDS,
     NODE_SOCKETS,
     START_TIMEOUT_SECONDS,
@@ -42,6 +41,7 @@ from mockdriver.testing.options import (
     ScenarioSource,
     ServeOptions,
     arguments,
+    chosen_scenario,
     flag_value,
     known_options,
     scenario_source,
@@ -49,21 +49,28 @@ from mockdriver.testing.options import (
 from mockdriver.testing.process import ServerProcess
 
 _FLUSH_SECONDS = 5.0
-"""The timeout for flushing the log and checking faults, in case the server hangs."""
+"""The timeout for flushing the log, checking faults and reconnecting, in case the server hangs."""
 
 Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
 
 
-def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]) -> Driver:
+def start(scenario: Scenario | None = None, **options: Unpack[ServeOptions]) -> Driver:
     """Start a driver and wait until it is ready. Use a `with` block or call `stop()`.
 
     `scenario` is the name of a built-in scenario, a path, a YAML string or a dict. The driver also
     stops when this process exits or is killed. Raises StartFailed with the server's log if startup
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
-    source, options = scenario_source(scenario), known_options(options)
-    return explored_driver(source, options) or Driver(source, options)
+    options = known_options(options)
+    source = scenario_source(chosen_scenario(scenario, options))
+    driver = explored_driver(source, options) or Driver(source, options)
+    try:
+        driver._check_scenario()
+    except BaseException:
+        driver._discard()
+        raise
+    return driver
 
 
 _DEPRECATED = {
@@ -81,7 +88,7 @@ _DEPRECATED = {
 
 @with_attributes(_DEPRECATED)
 class Driver(ServerProcess):
-    """A mock CSI driver that runs in a subprocess."""
+    """A mock CSI driver that a test has started or connected to."""
 
     def __init__(self, source: ScenarioSource, options: ServeOptions) -> None:
         super().__init__()
@@ -141,7 +148,8 @@ class Driver(ServerProcess):
     def channel(self, node_id: str | None = None) -> grpc.Channel:
         """Open a gRPC channel to the endpoint or to a node's socket, for your own stubs.
 
-        The channel closes when the driver stops. Raises LookupError if the node has no socket.
+        The channel closes when the driver stops or the next test gets it. Raises LookupError if the
+        node has no socket.
         """
         path = self.socket if node_id is None else socket_of(node_id, self.node_sockets)
         self._channels.append(open_channel(path))
@@ -164,9 +172,14 @@ class Driver(ServerProcess):
     def control(self) -> ControlClient:
         """The control API client."""
         if self._control is None:
-            self._control = ControlClient(self.control_endpoint, strict=self._strict)
+            self._control = self._new_client()
             self._control._numbering = self._numbering
         return self._control
+
+    def _new_client(self, deadline_seconds: float = DEADLINE_SECONDS) -> ControlClient:
+        return ControlClient(
+            self.control_endpoint, deadline_seconds=deadline_seconds, strict=self._strict
+        )
 
     @property
     def cloud(self) -> Cloud:
@@ -226,7 +239,7 @@ class Driver(ServerProcess):
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
         the documented deviations of Kubernetes. `enable` lists optional checks, such as
-        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
+        "no-backoff" or "all". They report warnings, so they raise only in strict mode.
         """
         self.control.verify_rules(ignore=ignore, preset=preset, enable=enable)
 
@@ -274,13 +287,17 @@ class Driver(ServerProcess):
         self._strict = strict
         self.control.warnings.set_strict(strict)
 
+    def _check_scenario(self) -> None:
+        """Report the warnings about the scenario that the test starts with."""
+        reporter = self.control.warnings
+        with suppress(ControlError):  # `serve_options` can move the control API.
+            server = self.control.state.GetServer()
+            reporter.notify(server.scenario_notices)
+            reporter.report(server.scenario_warnings)
+
     def _end_test(self) -> None:
         """Clear the faults, which releases any held calls. Raises ControlError."""
-        # The next test must not inherit a client that this one has closed.
-        if self._control is not None and self._control._is_closed:
-            self._control = None
-        if self._csi is not None and self._csi._is_closed:
-            self._csi = None
+        self._forget_closed_clients()
         self._last_sequence = self.mark()
         self.control.faults.ClearFaults()
 
@@ -290,6 +307,8 @@ class Driver(ServerProcess):
         if source != self._starting_source:
             test.scenario.name, test.scenario.yaml = source.name, source.yaml
         self.control.state.Reset.within(self._start_timeout_seconds)(next_test=test)
+        while self._channels:
+            self._channels.pop().close()
         self._numbering.earlier_calls += max(self._last_sequence, 0)
         self._source = self._starting_source = source
         self._log_start = self._log.stat().st_size
@@ -310,7 +329,14 @@ class Driver(ServerProcess):
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
         response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
         self._source = source
-        self.control.warnings.report(response.warnings)
+        self.control.warnings.check(response)
+
+    def remove_leftovers(self) -> None:
+        """Remove what connected tests have left behind, for example because they were killed.
+
+        This also affects running tests, so call it before any of them starts.
+        """
+        self.control.warnings.check(self.control.state.RemoveLeftovers())
 
     # ------------------------------------------------------------------------------------- process
 
@@ -332,30 +358,39 @@ class Driver(ServerProcess):
         """Make the server flush its log, if it is running and reachable."""
         if self.is_running:
             # Use a separate client, because the test may have closed `self.control`.
-            with (
-                suppress(ControlError),
-                ControlClient(self.control_endpoint, deadline_seconds=_FLUSH_SECONDS) as control,
-            ):
+            with suppress(ControlError), self._new_client(_FLUSH_SECONDS) as control:
                 control.state.FlushLog()
 
     def restart(self) -> None:
         """Restart the process on the same sockets. This discards all state unless --state is set.
 
-        To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
+        Stubs and channels keep working, and added faults are lost. To restart only the driver and
+        keep the cloud, call `driver.control.state.RestartDriver()`.
         """
         self._shut_down()
         self._restarts += 1
         self._start()
+        self._forget_closed_clients()
+        stub_channels = self._csi._channels() if self._csi else []
+        for channel in (self.control.channel, *stub_channels, *self._channels):
+            reconnect(channel, _FLUSH_SECONDS)
         self._lost_faults = self._query_unfired(added_only=True)
 
     def stop(self) -> None:
-        """Check the faults, stop the process and remove its directory. This is idempotent."""
+        """Check the faults, stop the process and remove its directory. This is idempotent.
+
+        A connected driver removes what it added instead, and leaves the server running.
+        """
         try:
             self.check_faults()
         finally:
             self._discard()
 
     def _discard(self) -> None:
+        for connection in (self._control, self._csi, *self._channels):
+            if connection is not None:
+                connection.close()
+        self._forget_closed_clients()
         self._shut_down()
         self._remove()
 
@@ -383,12 +418,14 @@ class Driver(ServerProcess):
         self._starting_source = self._source
 
     def _shut_down(self) -> None:
-        for connection in (self._control, self._csi, *self._channels):
-            if connection is not None:
-                connection.close()
-        self._control = self._csi = None
-        self._channels.clear()
         self._terminate(self._options.get("grace_seconds", GRACE_SECONDS))
+
+    def _forget_closed_clients(self) -> None:
+        """Make `control` and `csi` return new clients if the test has closed them."""
+        if self._control is not None and self._control._is_closed:
+            self._control = None
+        if self._csi is not None and self._csi._is_closed:
+            self._csi = None
 
 
 class ExploredDriver(Driver, ExploredProcess):
