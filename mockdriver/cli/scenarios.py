@@ -21,8 +21,8 @@ def check(files: tuple[str, ...]) -> None:
     """Validate scenario files.
 
     Each argument is a file, a built-in scenario, or - for standard input. Cross-references are
-    checked once all keys and values are valid. Exits with 1 if a file has errors. Warnings do not
-    affect the exit status.
+    checked once all keys and values are valid. Exits with 1 if a file has errors. Warnings and
+    notices do not affect the exit status.
     """
     has_errors = False
     for name in files:
@@ -34,6 +34,8 @@ def check(files: tuple[str, ...]) -> None:
         else:
             for warning in loaded.warnings:
                 click.echo(f"warning: {warning}", err=True)
+            for notice in loaded.notices:
+                click.echo(f"notice: {notice}", err=True)
             click.echo(f"{loaded.file}: ok, {plural(len(loaded.story), 'step')}")
     sys.exit(1 if has_errors else 0)
 

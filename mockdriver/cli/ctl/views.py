@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from mockdriver.control.v1 import is_response_field
+from mockdriver.control.v1 import MESSAGE_FIELDS, is_response_field
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import call_numbers
 from mockdriver.message_text import plural, printable
@@ -40,13 +40,10 @@ def show(rpc: str, response: Data, output: str) -> None:
     elif output == "yaml":
         click.echo(_yaml_text(response))
     else:
-        # Omit warnings about the request, because `session.connected` prints them to standard
-        # error. The warnings in a GetCall response stay: they describe the journaled CSI call.
-        shown = (
-            response
-            if rpc == "GetCall" or "warnings" not in response
-            else {**response, "warnings": []}
-        )
+        # Omit warnings and notices about the request, because they go to standard error. The
+        # warnings in a GetCall response stay: they describe the journaled CSI call.
+        omitted = () if rpc == "GetCall" else MESSAGE_FIELDS
+        shown = {key: [] if key in omitted else value for key, value in response.items()}
         _VIEWS.get(rpc, _generic_view)(shown)
 
 
