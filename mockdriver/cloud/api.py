@@ -247,14 +247,7 @@ class CloudApi:
         Raises InstanceBusy, or one of the errors that `attaching.attach` lists, except
         AlreadyAttached.
         """
-
-        def is_done(store: Store) -> bool:
-            existing = store.attachments.get((disk, instance))
-            return existing is not None and existing.state is not AttachmentState.DETACHING
-
-        with self._begin_call(
-            "attach", caller, instance=instance, disks=[disk], is_done=is_done
-        ) as store:
+        with self._begin_call("attach", caller, instance=instance, disks=[disk]) as store:
             if disk in store.disks and (disk, instance) not in store.attachments:
                 if not store.is_visible(instance):
                     raise InstanceNotFound([instance])
@@ -288,14 +281,7 @@ class CloudApi:
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
         """Start detaching a disk. Returns the attachment, or None if the detach has finished."""
-
-        def is_done(store: Store) -> bool:
-            existing = store.attachments.get((disk, instance))
-            return existing is None or existing.state is AttachmentState.DETACHING
-
-        with self._begin_call(
-            "detach", caller, instance=instance, disks=[disk], is_done=is_done
-        ) as store:
+        with self._begin_call("detach", caller, instance=instance, disks=[disk]) as store:
             existing = store.attachments.get((disk, instance))
             if existing and existing.state is not AttachmentState.DETACHING and not existing.boot:
                 attaching.check_idle(store, instance)
@@ -357,9 +343,7 @@ class CloudApi:
 
     def delete_disk(self, id: str, caller: CallContext) -> None:
         """Delete a disk; raises DiskNotFound, and DiskInUse while it is attached."""
-        with self._begin_call(
-            "delete_disk", caller, disks=[id], is_done=lambda store: id not in store.disks
-        ) as store:
+        with self._begin_call("delete_disk", caller, disks=[id]) as store:
             disk = store.disks[id]
             instances = [item.instance for item in store.attachments_of(id)]
             if instances:
@@ -381,26 +365,18 @@ class CloudApi:
         The disk may be attached. Raises DiskNotFound, DiskSizeNotAllowed or ZoneFull. Changing the
         type can also raise DiskTypeNotFound, DiskTypeNotSupported or DiskTypeLimitExceeded.
         """
-
-        def modified(disk: Disk) -> Disk:
-            return replace(
-                disk,
-                size_gib=max(size_gib, disk.size_gib),
-                tags={**disk.tags, **tags},
-                type=type or disk.type,
-                replica_zones=(*disk.replica_zones, *replica_zones),
-            )
-
-        def is_done(store: Store) -> bool:
-            return id in store.disks and modified(store.disks[id]) == store.disks[id]
-
-        with self._begin_call("modify_disk", caller, disks=[id], is_done=is_done) as store:
+        with self._begin_call("modify_disk", caller, disks=[id]) as store:
             previous = store.disks[id]
+            size_gib = max(size_gib, previous.size_gib)
             if size_gib > max(previous.size_gib, MAX_DISK_GIB):
                 raise DiskSizeNotAllowed(size_gib, previous.size_gib, MAX_DISK_GIB)
-            if type:
-                store.disk_types[type]
-            disk = modified(previous)
+            disk = replace(
+                previous,
+                size_gib=size_gib,
+                tags={**previous.tags, **tags},
+                type=store.disk_types[type].name if type else previous.type,
+                replica_zones=(*previous.replica_zones, *replica_zones),
+            )
             for attachment in store.attachments_of(id) if disk.type != previous.type else ():
                 attaching.check_disk_type(store, store.instances[attachment.instance], disk)
             self._core.check_capacity(disk, previous)
@@ -460,15 +436,11 @@ class CloudApi:
         ids: int = 0,
         instance: str = "",
         disks: Sequence[str] = (),
-        is_done: Callable[[Store], bool] | None = None,
     ) -> CloudCore:
         """Apply an API's rate limit and latency, and return the core for the caller to lock.
 
         `ids` is the number of ids in the request. `instance` and `disks` select the token buckets
         if the rate limit is per instance or per disk. Raises Throttled, TooManyIds or CallerGone.
-
-        `is_done` returns whether the cloud has already accepted this change. The call then has no
-        latency, so that a retry can succeed even if the latency exceeds the client's deadline.
         """
         core, meter = self._core, self._meters[name]
         with core.lock:
@@ -483,14 +455,10 @@ class CloudApi:
                 raise Throttled(name)
         if quota.max_ids is not None and ids > quota.max_ids:
             raise TooManyIds(name, ids, quota.max_ids)
-        if quota.delay_seconds > 0:
-            if is_done is not None:
-                with core as store:
-                    if is_done(store):
-                        return core
+        if quota.delay_seconds > 0 and (seconds := caller.remaining_latency(quota.delay_seconds)):
             # As in a real cloud, an accepted mutation completes even if its caller times out.
             wait = caller.work_until if name in MUTATING_APIS else caller.sleep_until
-            wait(now + quota.delay_seconds)
+            wait(now + seconds)
         return core
 
     def _describe_instance(self, store: Store, id: str) -> InstanceDescription:

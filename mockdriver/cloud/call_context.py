@@ -20,6 +20,10 @@ class Peer(Protocol):
 class CallContext:
     """The wait state of one call, which is canceled when its `peer` disconnects or times out."""
 
+    latency_start: float | None = None
+    """When this call, or the attempt that it resumes, first waited for an API's latency."""
+    _head_start_seconds = 0.0
+
     def __init__(self, runtime: Runtime, peer: Peer | None = None) -> None:
         self._runtime = runtime
         self.peer = peer
@@ -30,6 +34,19 @@ class CallContext:
         self.gone = False
         self.abandoned = False
         """Whether `work_until` finished after the peer had left, so nobody gets the response."""
+
+    def resume_from(self, latency_start: float) -> None:
+        """Count the time since an earlier attempt toward the latency of this call's requests."""
+        self.latency_start = latency_start
+        self._head_start_seconds = self._runtime.now() - latency_start
+
+    def remaining_latency(self, seconds: float) -> float:
+        """Return how much of an API's latency this call must wait for."""
+        if self.latency_start is None:
+            self.latency_start = self._runtime.now()
+        passed = min(seconds, self._head_start_seconds)
+        self._head_start_seconds -= passed
+        return seconds - passed
 
     def wake(self) -> None:
         """Interrupt the current wait, if there is one."""

@@ -25,6 +25,7 @@ from mockdriver.driver import fault_layer
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
+from mockdriver.driver.interrupted_calls import InterruptedCalls
 from mockdriver.driver.observer import CallObserver
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_CAPABILITIES, Rpc
 from mockdriver.driver.status import codes_of, status_of
@@ -90,6 +91,7 @@ class RpcPipeline:
         # No lock is required, because every access is a single atomic dict operation.
         self._callers: dict[CallContext, None] = {}
         self._waiting = WaitingCalls(runtime)
+        self._interrupted = InterruptedCalls(runtime)
         self._is_stopped = False
         self._stopping: CallContext | None = None
 
@@ -126,7 +128,7 @@ class RpcPipeline:
             caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
             callers[caller] = None
-            call = None
+            call = key = None
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
@@ -134,10 +136,12 @@ class RpcPipeline:
                     join(request.node_id if node_id is None else node_id)
                 call = observer.received(entry, request)
                 operation = run_with_faults if faults.may_match(rpc.name) else method
-                with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
+                key = None if rpc.key is None else rpc.key(request)
+                with _NO_LOCK if key is None else guard.holding(key):
                     # If the client has given up, its next call may already have overtaken this one.
-                    if rpc.key is not None:
+                    if key is not None:
                         caller.raise_if_abandoned()
+                        self._interrupted.resume(key, request, caller)
                     observer.starting(call, caller)
                     response = operation(request, caller)
                     if caller.abandoned:  # The journal must not show an OK that nobody received.
@@ -151,6 +155,8 @@ class RpcPipeline:
                 journal.end(entry, data)
                 return data
             finally:
+                if key is not None and caller.latency_start is not None:
+                    self._interrupted.end(key, request, caller)
                 del callers[caller]
                 if caller in waiting.callers:
                     waiting.remove(caller)

@@ -5,6 +5,7 @@ Each race runs in one thread: the later call runs inside a method that the aband
 
 import pytest
 
+from mockdriver.cloud import API_NAMES
 from mockdriver.driver.in_flight import InFlight
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import ImpatientPeer, Peer, assert_ok, capability, request_class
@@ -175,15 +176,21 @@ def test_retries_finish_a_transition_that_nobody_polls(tmp_path, serial):
     assert [co.send(retried).code for _ in range(4)] == ["ABORTED", "ABORTED", "ABORTED", "OK"]
 
 
-def test_retry_does_not_wait_for_a_slow_cloud_again(tmp_path):
-    apis = ["create_disk", "modify_disk", "attach", "detach", "delete_disk"]
-    co = Orchestrator(tmp_path, api={api: {"delay": "1ms"} for api in apis})
+def test_retries_converge_if_every_cloud_call_outlasts_the_deadline(tmp_path):
+    co = Orchestrator(tmp_path, api={api: {"delay": "10s"} for api in API_NAMES})
 
-    for rpc in (
-        "CreateVolume",
-        "ControllerModifyVolume",
-        LIFECYCLE[0],
-        LIFECYCLE[-1],
-        "DeleteVolume",
-    ):
-        assert [co.send(rpc, ImpatientPeer()).code for _ in range(2)] == ["CANCELLED", "OK"], rpc
+    def retry(rpc, **fields):
+        for attempt in range(6):
+            peer = ImpatientPeer()
+            result = co.send(rpc, peer, **fields)
+            if peer.is_active():
+                assert attempt > 0, "a new request must wait for the cloud"
+                return result.code
+            co.control("Clock.AdvanceClock", by="7s")
+        return "DEADLINE_EXCEEDED"
+
+    assert retry("ControllerPublishVolume", volume_id="unknown") == "NOT_FOUND"
+    creates = [f"Create{kind}" for kind in RESOURCES]
+    attaches = ["ControllerPublishVolume", "ControllerUnpublishVolume"] * 2
+    for rpc in *creates, "ControllerModifyVolume", *attaches, "DeleteVolume":
+        assert retry(rpc) == "OK", rpc
