@@ -14,7 +14,7 @@ from math import inf
 from typing import Any, TypeVar
 
 from mockdriver.cloud import attaching
-from mockdriver.cloud.attaching import Precondition
+from mockdriver.cloud.attaching import Precondition, TagRule
 from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
@@ -236,7 +236,7 @@ class CloudApi:
         precondition: Precondition | None = None,
         tags: Mapping[str, str] = NO_TAGS,
         any_zone: bool = False,
-        replaces_tags: Callable[[Disk, Attachment], bool] | None = None,
+        replaces_tags: TagRule | None = None,
     ) -> Attachment:
         """Attach a disk, or return its existing attachment to this instance.
 
@@ -271,7 +271,11 @@ class CloudApi:
                 attachment = existing.attachment
                 if tags and not attachment.tags.keys() & tags.keys():
                     attachment = attaching.adopt(store, attachment, tags, precondition)
-                elif replaces_tags is not None and replaces_tags(store.disks[disk], attachment):
+                elif replaces_tags and replaces_tags(
+                    store.disks[disk],
+                    attachment,
+                    attaching.other_attachments(store, disk, instance),
+                ):
                     attachment = attaching.adopt(store, attachment, tags)
             if attachment.pending is not None:
                 # The caller will wait for the attach. If the server has too many blocked calls,

@@ -37,6 +37,9 @@ Precondition = Callable[[Disk, Sequence[Attachment]], None]
 It receives the disk and the disk's attachments to other instances.
 """
 
+TagRule = Callable[[Disk, Attachment, Sequence[Attachment]], bool]
+"""Decides whether a repeated attach replaces tags, given the existing and all other attachments."""
+
 
 def attach(
     store: Store,
@@ -110,7 +113,7 @@ def adopt(
     if precondition is not None:
         # Pass the precondition only the attachments that have the caller's tags. Out-of-band
         # attachments to other instances already coexist with this one, so they are no conflict.
-        others = _others(store, attachment.disk, attachment.instance)
+        others = other_attachments(store, attachment.disk, attachment.instance)
         precondition(
             store.disks[attachment.disk],
             [other for other in others if other.tags.keys() & tags.keys()],
@@ -185,7 +188,7 @@ def read(store: Store, item: Transitioning) -> None:
         store.change_pending(item, replace(item.pending, reads_left=item.pending.reads_left - 1))
 
 
-def _others(store: Store, disk_id: str, instance_id: str) -> list[Attachment]:
+def other_attachments(store: Store, disk_id: str, instance_id: str) -> list[Attachment]:
     return [item for item in store.attachments_of(disk_id) if item.instance != instance_id]
 
 
@@ -193,12 +196,12 @@ def _check_other_attachments(
     store: Store, disk: Disk, instance: Instance, precondition: Precondition | None
 ) -> None:
     if precondition is not None:
-        precondition(disk, _others(store, disk.id, instance.id))
+        precondition(disk, other_attachments(store, disk.id, instance.id))
     # A boot disk belongs to one instance and is deleted with it. EC2 likewise does not allow
     # Multi-Attach on a boot volume.
     allowed = 1 if disk.boot else disk.max_attachments
     if store.attachments_of.size(disk.id) >= allowed:
-        others = _others(store, disk.id, instance.id)
+        others = other_attachments(store, disk.id, instance.id)
         raise TooManyAttachments(disk.id, allowed, [other.instance for other in others])
 
 

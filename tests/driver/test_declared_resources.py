@@ -48,6 +48,14 @@ def test_published_disk_can_be_shared_without_a_warning():
     assert driver.publish("vol", "i-3").code == "FAILED_PRECONDITION"
 
 
+def test_first_mode_must_agree_with_the_other_nodes():
+    driver = with_published_disk()
+    driver.publish("vol", "i-2", mode=SHARED)
+
+    assert driver.publish("vol", mode=Mode.SINGLE_NODE_MULTI_WRITER).code == "ALREADY_EXISTS"
+    assert_ok(driver.publish("vol", mode=SHARED))
+
+
 def test_access_mode_in_the_tags_of_an_attachment_must_match():
     tags = {"csi-access-mode": "MULTI_NODE_READER_ONLY"}
     attachment = {"disk": "vol", "instance": "i-2", "published": True, "tags": tags}

@@ -24,7 +24,7 @@ from mockdriver.cloud import (
     slots,
 )
 from mockdriver.cloud.api import ClientToken
-from mockdriver.cloud.attaching import Precondition
+from mockdriver.cloud.attaching import Precondition, TagRule
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled
 from mockdriver.cloud.resources import NO_TAGS, Gib
 from mockdriver.cloud.store import Store
@@ -239,7 +239,7 @@ class CloudClient:
         precondition: Precondition,
         tags: Mapping[str, str],
         any_zone: bool,
-        replaces_tags: Callable[[Disk, Attachment], bool] | None = None,
+        replaces_tags: TagRule | None = None,
     ) -> Attachment:
         """Start attaching a disk. The cloud checks `precondition` atomically with the change."""
         attempt = partial(

@@ -18,7 +18,7 @@ from mockdriver.driver.capabilities import PUBLISH_READONLY
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import IncompatibleRepeat
+from mockdriver.request_errors import IncompatibleRepeat, NotUsable
 
 
 class PublishingRpcs(ControllerBase):
@@ -59,9 +59,15 @@ class PublishingRpcs(ControllerBase):
                 raise AttachedElsewhere(disk.id, conflicting)
             access.check_multi_node(disk, request.volume_capability)
 
-        def is_first_publish(disk: Disk, existing: Attachment) -> bool:
-            is_shared = access.wants_many_nodes([request.volume_capability])
-            return access.is_declared(existing.tags) and (disk.max_attachments > 1 or not is_shared)
+        def is_first_publish(
+            disk: Disk, existing: Attachment, others: Sequence[Attachment]
+        ) -> bool:
+            # The first publish of a declared volume sets its access, if the disk allows that.
+            try:
+                precondition(disk, [item for item in others if access.ACCESS_TYPE in item.tags])
+            except (DiskNotFound, AttachedElsewhere, NotUsable):
+                return False
+            return access.is_declared(existing.tags)
 
         attachment = self._cloud.attach(
             request.volume_id,
