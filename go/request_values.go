@@ -73,6 +73,8 @@ func rewriteValue(field protoreflect.FieldDescriptor, name, value string) (strin
 		return countFields[qualified], value
 	case qualified == "Instance.boot_disk" && (value == "true" || value == "false"):
 		return name, `"` + value + `"`
+	case field.Kind() == protoreflect.StringKind && !field.IsList() && value == "0": // a duration
+		return name, `"0"`
 	case field.IsList() && strings.HasPrefix(value, `"`):
 		return name, "[" + value + "]"
 	case field.Kind() == protoreflect.BoolKind && switches[strings.ToLower(value)] != "":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from mockdriver.driver.capabilities import NODE_INFO_FROM_CONTROLLER
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import TakesEffect, UnknownName
 
@@ -16,6 +17,10 @@ def starting_warnings(state: ServerState) -> tuple[list[str], list[str]]:
         *map(str, state.loaded.notices),
         *state.driver.config.capabilities.broken_invariants(),
     ]
+    config = state.driver.config
+    is_reply_from_flag = config.node_info_reply not in ("omit", state.loaded.driver.node_info_reply)
+    if is_reply_from_flag and NODE_INFO_FROM_CONTROLLER not in config.capabilities:
+        notices.append(f"--node-info-reply has no effect without {NODE_INFO_FROM_CONTROLLER}")
     for item in state.loaded.warnings:
         if item.path.startswith("story"):  # A fixture does not play the story.
             continue

@@ -43,7 +43,7 @@ class ResourceWarnings:
             case InstanceType():
                 yield from self._instance_type(resource)
             case DiskType():
-                yield from self._topology(resource.topology)
+                yield from self._disk_type(resource)
             case Instance():
                 yield from self._instance(resource)
             case InstanceTemplate():
@@ -74,6 +74,12 @@ class ResourceWarnings:
             for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
                 if getattr(type_, key) > getattr(self._provider.slot_rules, key):
                     yield key, "has no effect without slots"
+
+    def _disk_type(self, type_: DiskType) -> Messages:
+        yield from self._topology(type_.topology)
+        for real in self._provider.cloud.disk_types:
+            if real != type_.name and real.lower() == type_.name.lower():
+                yield "", Notice(f"this defines a new type, and does not change {quoted(real)}")
 
     def _instance(self, instance: Instance) -> Messages:
         yield from self._location(instance)

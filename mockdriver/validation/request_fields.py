@@ -36,6 +36,9 @@ _NULL_STRINGS = {
 }
 """The string that stands for null, in the string fields that can be cleared."""
 
+_TEXT_FIELDS = ("boot_disk", "read_lag", "new_instance_lag", "stuck_attach_timeout", "delay")
+"""The string fields that also accept a boolean or a number, such as a duration of 0."""
+
 
 def request_fields(message: Any, values: Mapping[str, Any]) -> dict[str, Any]:
     """Rewrite the values for a message descriptor. Raises ValueError.
@@ -69,7 +72,7 @@ def rewrite(field: Any, value: Any) -> tuple[str, Any]:
         return (f"no_{field.name}", True) if null_string is None else (field.name, null_string)
     if (count := as_count(field, 0 if is_empty else value)) is not None:
         return COUNT_FIELDS[field.name], count
-    if field.name == "boot_disk":
+    if field.name in _TEXT_FIELDS:
         return field.name, as_text(value)
     if isinstance(value, str) and is_repeated(field) and field.message_type is None:
         return field.name, [value] if value else []

@@ -46,6 +46,7 @@ def test_unpublish_removes_a_stuck_attachment():
 
 def test_stuck_attach_survives_an_export_and_then_times_out():
     driver = ScenarioDriver(text=with_stuck_disks().control("State.ExportScenario").yaml)
+    assert not driver.control("State.GetServer").scenario_notices
     assert states(driver) == {"a": "attached", "b": "attaching", "c": "attaching"}
 
     driver.control("Clock.AdvanceClock", by="90s")

@@ -36,6 +36,14 @@ def test_path_in_ctl_sets_only_that_entry(rpc, resource, key):
     assert sorted(getattr(response, key)) == ["ssd", "wide"]
 
 
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_null_zone_and_zero_duration_select_the_defaults(interface):
+    server = server_with({"cloud.read_lag": "1s"})
+    [disk] = send(server, interface, "AddDisk", {"id": "new", "zone": None})
+    [settings] = send(server, interface, "ChangeCloudSettings", {"read_lag": 0})
+    assert (disk.zone, settings.read_lag) == ("z1", "0s")
+
+
 def test_flags_accept_booleans_and_the_variables_of_aliases(monkeypatch):
     monkeypatch.setenv("MOCKDRIVER_NODE_ID", "n")
     monkeypatch.setenv("MOCKDRIVER_DRIVERNAME", "x.io")

@@ -68,6 +68,7 @@ def test_unused_setting_warns(settings, text):
         ({"cloud.instances.0.id": "p/zones/z2/instances/a"}, 'names the zone "z2"'),
         (AWS | {"cloud.region": "us-east-1", "cloud.disks.0.zone": "eu-west-2a"}, "not in the"),
         (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
+        (AWS | {"cloud.disk_types.GP3": {"capacity_gib": 0}}, 'does not change "gp3"'),
         ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
         ({"cloud.one_operation_per_instance": True}, "until transitions"),
         ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed disk"),
@@ -140,6 +141,23 @@ def test_ctl_explains_a_zero_limit_and_a_comma(capsys):
     assert "notice: fault.times: 0 means no limit" in capsys.readouterr().err
     [warning] = before_call("AddInstance", {"attached": ["a,b"]})
     assert '"a,b" is read as one name' in warning
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [("published", ["false"]), ("boot_disk", "None"), ("topology", {"rack": "null"})],
+)
+def test_ctl_warns_about_a_keyword_that_becomes_a_name(key, value):
+    [warning] = before_call("AddInstance", {"id": "none", key: value})
+    assert warning.startswith(f"{key}: ")
+
+
+@pytest.mark.slow
+def test_option_without_its_capability_gets_a_notice(mockdriver_factory):
+    switches = {"NODE_INFO_FROM_CONTROLLER": False}
+    driver = mockdriver_factory(node_info_reply="full", capabilities=switches, strict=True)
+    [notice] = driver.control.state.GetServer().scenario_notices
+    assert notice.startswith("--node-info-reply has no effect")
 
 
 def test_check_points_out_an_instance_that_omits_its_type():

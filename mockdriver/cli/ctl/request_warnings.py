@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import click
@@ -31,11 +32,7 @@ def before_call(rpc: str, data: Data) -> list[str]:
             *(f"{name} is output only and was ignored" for name in ignored),
         ]
     if rpc.startswith(("Add", "Change")):
-        return [
-            f"{name}: {quoted(items[0])} is read as one name; repeat {name}= for each one"
-            for name, items in data.items()
-            if isinstance(items, list) and len(items) == 1 and "," in items[0]
-        ]
+        return list(_misread_names(data))
     if rpc in ("ListMounts", "GetTimeline"):
         return blank_warnings(data)
     at_least = 0 if data.get("at_least") in (0, "0") else None
@@ -43,6 +40,20 @@ def before_call(rpc: str, data: Data) -> list[str]:
         *blank_warnings(data.get("filter") or {}),
         *expectation_warnings(at_least, data.get("in_this_order") or ()),
     ]
+
+
+def _misread_names(data: Data) -> Iterator[str]:
+    """Warn about values such as `a,b` and `none`, which the server would take for one name."""
+    for name, value in data.items():
+        match value:
+            case [str(text)] if "," in text:
+                yield f"{name}: {quoted(text)} is read as one name; repeat {name}= for each one"
+            case [str(text)] if text.lower() in ("none", "null", "true", "false"):
+                yield f"{name}: {quoted(text)} is read as a name; for no items, write {name}=[]"
+            case str(text) if name in ("zone", "boot_disk") and text.lower() in ("none", "null"):
+                yield f"{name}: {quoted(text)} is read as a name; for no value, write {name}=null"
+            case dict() if "null" in value.values():
+                yield f'{name}: "null" is stored as text; to remove an entry, pass the whole map'
 
 
 def before_stream(count: Any) -> list[str]:

@@ -18,12 +18,13 @@ from typing import Any, TypeAlias
 import click
 
 from mockdriver.cli.ctl.session import Session, setting, with_example
+from mockdriver.control.v1 import RESOURCES
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import quoted
 from mockdriver.validation.dropped_values import dropped_values, ignored
 from mockdriver.validation.errors import unknown_name
 from mockdriver.validation.id_fields import NODE, SNAPSHOT, VOLUME, kind_of
-from mockdriver.validation.request_fields import as_count, can_be_cleared, request_fields
+from mockdriver.validation.request_fields import as_count, request_fields
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 Data = dict[str, Any]
@@ -145,7 +146,7 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
 
 def _set_field(data: Data, field: FieldDescriptor, text: str) -> None:
     name = field.name
-    if text == "null" and can_be_cleared(field):
+    if text == "null" and field.containing_type.name in RESOURCES and name not in ("id", "name"):
         data[name] = None
     elif name not in data and as_count(field, text) is not None:
         data[name] = text

@@ -9,9 +9,9 @@ from typing import Any
 MESSAGE_FIELDS = ("warnings", "notices")
 """The fields in which a response comments on its request."""
 
-_RESOURCES = ("CloudSettings", "Disk", "DiskSnapshot", "DiskType", "Instance", "InstanceType")
+RESOURCES = ("CloudSettings", "Disk", "DiskSnapshot", "DiskType", "Instance", "InstanceType")
 _REQUEST_ONLY = re.compile(r"no_\w+|\w+_count|\w+_tags|attached|published|force|merge_maps")
-"""The fields of the messages in _RESOURCES that only requests set."""
+"""The fields of the messages in RESOURCES that only requests set."""
 
 _RESPONSE_ONLY = frozenset(
     {
@@ -21,14 +21,14 @@ _RESPONSE_ONLY = frozenset(
         "Instance.local_disks",
         "Instance.slot_users",
         "Instance.slots",
-        *(f"{resource}.{name}" for resource in _RESOURCES for name in MESSAGE_FIELDS),
+        *(f"{resource}.{name}" for resource in RESOURCES for name in MESSAGE_FIELDS),
     }
 )
 
 
 def is_response_field(field: Any) -> bool:
     """Return whether a field, given by its descriptor, can appear in a response."""
-    return not (field.containing_type.name in _RESOURCES and _REQUEST_ONLY.fullmatch(field.name))
+    return not (field.containing_type.name in RESOURCES and _REQUEST_ONLY.fullmatch(field.name))
 
 
 def is_request_field(field: Any) -> bool:
