@@ -28,7 +28,10 @@ from tests.waiting import wait_until
     [
         (["--hooks-file=hooks.yaml"], ["use faults"]),
         (["-hooks-file", "hooks.yaml"], ["use faults"]),
-        (["--attach-limit", "2", "--statedir=/data"], [".slots", "use --state FILE"]),
+        (
+            ["--maxvolumespernode", "2", "--statedir=/data"],
+            ["--attach-limit N", "use --state FILE"],
+        ),
     ],
 )
 def test_serve_names_the_equivalent_of_each_flag(flags, hints):
