@@ -67,6 +67,7 @@ def unreachable_reason(endpoint: str) -> str | None:
     advice = "start a server with `mockdriver serve`, or specify another endpoint"
     try:
         if isinstance(path, TcpAddress):
+            advice = f"check any port-forward, {advice}"
             socket.create_connection(path, timeout=1).close()
             return None
         if not stat.S_ISSOCK(path.stat().st_mode):

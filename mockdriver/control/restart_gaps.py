@@ -23,9 +23,8 @@ from mockdriver.journal.summary import SummaryRecord
 
 _MAX_NAMED_RPCS = 3
 
-_CLEAR = "clear the journal after the restart"
-_PASS_MARK = f"check before the restart, pass a later mark as `after`, or {_CLEAR}"
-_KEEP_STATE = f"start the server with --state, check before the restart, or {_CLEAR}"
+_USE_MARK = "check before the restart, or pass a later mark as `after`"
+_KEEP_STATE = f"start the server with --state, {_USE_MARK}"
 
 _Gap = tuple[Iterable[str], str]
 """The RPCs whose lost calls could change a verdict, and what the user can do about it."""
@@ -85,7 +84,7 @@ def _expect(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
 
 
 def _timeline(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    return _NO_GAP if _is_full(request, response) or request.after else (earlier.rpcs, _PASS_MARK)
+    return _NO_GAP if _is_full(request, response) or request.after else (earlier.rpcs, _USE_MARK)
 
 
 def _is_full(request: Any, response: Any) -> bool:
@@ -121,7 +120,7 @@ def _matching(filter_message: Any, earlier: SummaryRecord) -> _Gap:
         for rpc in RPCS
         if rpc.name in earlier.rpcs
     )
-    return {kind.rpc for kind in kinds if call_filter.could_match(kind)}, _PASS_MARK
+    return {kind.rpc for kind in kinds if call_filter.could_match(kind)}, _USE_MARK
 
 
 _VERDICTS: Mapping[str, Callable[[Any, Any, SummaryRecord], _Gap]] = {
