@@ -169,6 +169,8 @@ class SessionChange:
     kind: str
     position: int
     removed: NetworkInterface | None = None
+    detached: tuple[str, ...] = ()
+    """The disk and the instance of an attachment that the session found, and then detached."""
 
 
 @dataclass(frozen=True, slots=True)

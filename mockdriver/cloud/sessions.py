@@ -7,8 +7,8 @@ transaction that makes them, so the record survives a restart exactly if the cha
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
-from typing import Any, NamedTuple, cast
+from dataclasses import dataclass, field, replace
+from typing import Any, cast
 
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.errors import NetworkInterfaceNotFound
@@ -46,6 +46,17 @@ class SessionOperator(Operator):
             for interface in removable[len(removable) - count :]:
                 table.remove(interface.id)
 
+    def detach(
+        self, disk: str, instance: str, *, immediately: bool = False, force: bool = False
+    ) -> Attachment | None:
+        """Record a detach of someone else's attachment, so that the session can restore it."""
+        with self._core as store:
+            table, key = store.attachments, (disk, instance)
+            if key in table and (table.kind, table.position(key)) not in store.session_changes:
+                change = SessionChange(self._session, table.kind, table.position(key), detached=key)
+                store.session_changes.put(change)
+            return self._core.detach(disk, instance, immediately=immediately, force=force)
+
 
 class _RecordingCore:
     """Wraps a CloudCore, and adds the SessionChange records to each of its transactions."""
@@ -71,9 +82,12 @@ class _RecordingCore:
         self._core.__exit__(*error)
 
 
-class Undone(NamedTuple):
-    removed_disks: list[str]
-    kept_disks: list[str]
+@dataclass
+class Undone:
+    count: int = 0
+    """How many records were removed or restored."""
+    removed_disks: list[str] = field(default_factory=list)
+    kept_disks: list[str] = field(default_factory=list)
     """The added disks that are still in use. A later `undo` can remove them."""
 
 
@@ -81,17 +95,21 @@ def undo(
     core: CloudCore, session: str | None, is_in_use: Callable[[Disk | Attachment], bool]
 ) -> Undone:
     """Undo the changes of a session, or of all sessions, except for what is in use."""
-    result = Undone([], [])
+    result = Undone()
     with core as store:
         changes = [item for item in store.session_changes if session in (None, item.session)]
+        detached = {change.detached for change in changes}
         # In reverse order, an attachment comes before its disk.
         for change in reversed(changes):
             added = store.tables_by_kind[change.kind].at(change.position)
             if isinstance(added, NetworkInterface):
                 store.network_interfaces.remove(added.id)
-            elif isinstance(added, Attachment) and not is_in_use(added):
-                core.wake_watchers(added)
-                store.remove_attachment(added)
+                result.count += 1
+            elif isinstance(added, Attachment):
+                if not is_in_use(added) and (added.disk, added.instance) not in detached:
+                    core.wake_watchers(added)
+                    store.remove_attachment(added)
+                    result.count += 1
             elif isinstance(added, Disk):
                 if is_in_use(added) or store.attachments_of(added.id):
                     result.kept_disks.append(added.id)
@@ -99,7 +117,9 @@ def undo(
                 store.disks.remove(added.id)
                 result.removed_disks.append(added.id)
             store.session_changes.remove((change.kind, change.position))
-        _restore(store, [change.removed for change in changes if change.removed])
+        interfaces = [change.removed for change in changes if change.removed]
+        _restore(store, interfaces)
+        result.count += len(interfaces) + len(result.removed_disks)
     return result
 
 

@@ -34,8 +34,15 @@ SESSION_KEY = "mockdriver-session"
 _PREFIX = "mockdriver-test"
 _TOKEN = re.compile(rf"({_PREFIX}-(\w*)-\d+):(-1|\d{{1,18}})")
 
-_OWNED_RPCS = ("AddDisk", "Attach", "FillInstance", "AddNetworkInterface", "RemoveNetworkInterface")
-"""The Cloud RPCs that CloseSession undoes."""
+_OWNED_RPCS = (
+    "AddDisk",
+    "Attach",
+    "Detach",
+    "FillInstance",
+    "AddNetworkInterface",
+    "RemoveNetworkInterface",
+)
+"""The Cloud RPCs whose changes are recorded for CloseSession."""
 
 
 class Session(NamedTuple):
@@ -167,7 +174,8 @@ class Sessions:
         # Removing a barrier releases its calls, whose volumes must not vanish while they run.
         running = (entry.fields("request") for entry in state.journal.entries() if not entry.ended)
         requested = {request.get("volume_id") for request in running if request}
-        for name in self._faults_of(session):
+        faults = self._faults_of(session)
+        for name in faults:
             with suppress(FaultNotFound):
                 state.faults.delete(name)
         for number, owner in self._fault_owners.copy().items():
@@ -183,11 +191,15 @@ class Sessions:
             return is_published or (item.disk, item.instance) in mounts
 
         state.checks.rules.store()  # The cloud will no longer show what the CO was told.
-        removed, kept = undo(state.cloud.core, session, is_in_use)
-        for id in removed:
+        undone = undo(state.cloud.core, session, is_in_use)
+        for id in undone.removed_disks:
             state.driver.contents.remove(id)
         return pb.Cleanup(
-            notices=[f"disk {quoted(id)} is still in use, so it was not removed" for id in kept]
+            notices=[
+                f"disk {quoted(id)} is still in use, so it was not removed"
+                for id in undone.kept_disks
+            ],
+            undone=undone.count + len(faults),
         )
 
 

@@ -94,6 +94,35 @@ def test_teardown_keeps_the_volumes_that_the_co_created_or_uses(mockdriver, firs
     assert resources(mockdriver) == before
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("published", [True, False])
+def test_teardown_keeps_an_attachment_that_the_test_restored(mockdriver_factory, published):
+    server = mockdriver_factory(serve_options=["--state", "state.db"])
+    server.cloud.attach(NODE, "earlier", published=published)
+    before = resources(server)
+
+    with connect(server.endpoint) as driver:
+        driver.cloud.attach(NODE, "own")
+        for id in ("earlier", "own"):
+            driver.cloud.detach(NODE, id)
+        server.restart()
+        for id in ("earlier", "own"):
+            driver.cloud.attach(NODE, id, published=published)
+
+    assert resources(server) == before
+
+
+def test_timeline_shows_the_teardown_of_another_test(mockdriver, first, second):
+    first.cloud.add_eni(NODE, 2)
+    first.stop()
+    connect(mockdriver.endpoint).stop()
+
+    timeline = str(second.timeline(node_id=NODE))
+
+    assert timeline.count("CloseSession") == 1
+    assert "undone=2" in timeline
+
+
 def test_teardown_keeps_the_disk_of_a_call_that_it_releases(mockdriver, first):
     first.cloud.AddDisk(id="static")
     held = first.hold("ControllerPublishVolume")
@@ -223,5 +252,6 @@ def test_restart_that_reuses_sequence_numbers_hides_no_call(mockdriver):
         mockdriver.csi.identity.Probe()
 
         driver.calls("Probe").expect(at_least=1)
-        with pytest.raises(StrictModeError, match="the server restarted"):
+        with pytest.raises(StrictModeError, match="the server restarted") as raised:
             driver.calls("DeleteVolume").expect(never=True)
+        assert "clear the journal" not in str(raised.value)

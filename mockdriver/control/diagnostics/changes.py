@@ -27,13 +27,17 @@ MAX_SUMMARY_CHARACTERS = 1_000
 FAULT_RPCS = frozenset(
     {"CreateFault", "UpdateFault", "EnableFault", "DeleteFault", "ClearFaults", "ReleaseBarrier"}
 )
-_STATE_RPCS = frozenset({"Reset", "ClearMounts", "RestartDriver", "AdvanceClock"})
+_STATE_RPCS = frozenset(
+    {"Reset", "ClearMounts", "RestartDriver", "AdvanceClock", "CloseSession", "RemoveLeftovers"}
+)
 _CLEARING_RPCS = frozenset({"ClearCalls", "LoadScenario", "RestoreSnapshot"})
 _COUNTS = {
     "ClearFaults": "removed",
     "Release": "released",
     "ReleaseBarrier": "released",
     "ClearMounts": "mounts",
+    "CloseSession": "undone",
+    "RemoveLeftovers": "undone",
 }
 """Maps each RPC that may have no effect to the response field that reports its effect.
 
@@ -144,6 +148,8 @@ class ChangeLog:
         fields = to_dict(request)
         if change.rpc == "EnableFault":
             fields["enabled"] = request.enabled
+        elif change.rpc in ("CloseSession", "RemoveLeftovers"):
+            fields = {"undone": response.undone}
         elif change.rpc == "AddInstance":
             disks = tuple(item.disk for item in response.attachments)
             change = replace(change, affected_volumes=disks)
