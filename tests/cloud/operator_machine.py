@@ -376,4 +376,5 @@ def observable_state(region: SmallRegion) -> Any:
             )
             for item in resources
         ]
-        return [store.region, found, *map(list, store.tables[:-2])]
+        timed = (store.attachments, store.snapshots)
+        return [store.region, found, *(list(item) for item in store.tables if item not in timed)]

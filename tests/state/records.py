@@ -143,4 +143,5 @@ def consistent_store(random):
             pending=pick(None, slow_transition().begin(0.0)),
         )
         store.snapshots.add(snapshot)
+    store.session_changes.add(make(r.SessionChange))
     return store
