@@ -35,7 +35,8 @@ def test_kep_6011_feature_gate_can_be_enabled_disabled_and_enabled_again(
     node.wait_for_count(kep.name, 2)
     assert kep.lookups(code="OK").count >= 1
 
-    node.restart(gate=False)
+    with kep.driver.calls.registering_again():
+        node.restart(gate=False)
     kep.wait_for_flow(node, controller_side=False)
     cluster.restart_api_server(gate=False)
     assert node.allocatable_count(kep.name) == 2
