@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -125,7 +125,18 @@ def known_options(options: Mapping[str, object]) -> ServeOptions:
     valid = {name: _validated(name, value) for name, value in options.items() if value is not None}
     if valid.get("nodes") == []:  # Without --nodes, the server would serve all of them.
         del valid["nodes"]
-    return cast(ServeOptions, valid)
+    result = cast(ServeOptions, valid)
+    if overridden := list(_overridden(result)):
+        WarningReporter(result.get("strict")).report(overridden)
+    return result
+
+
+def _overridden(options: ServeOptions) -> Iterator[str]:
+    """Yield a warning for each option whose flag has another value in `serve_options`."""
+    for name, value in options.items():
+        text = flag_value(options.get("serve_options", ()), f"--{name.replace('_', '-')}")
+        if name in _PASS_THROUGH and text and str(value) not in (text, f"{text}.0"):
+            yield ignored(name, value)
 
 
 def _validated(name: str, value: object) -> object:

@@ -77,3 +77,10 @@ def test_scenario_in_serve_options_applies_or_warns():
     assert chosen_scenario(None, options) == "three-zones"
     with pytest.raises(AssertionError, match='"three-zones" is ignored'):
         chosen_scenario("full-node", options)
+
+
+def test_option_that_serve_options_overrides_warns():
+    options = {"serve_options": ["--attach-limit=5", "--grace-seconds=2"], "strict": True}
+    assert known_options({**options, "attach_limit": 5, "grace_seconds": 2})["attach_limit"] == 5
+    with pytest.raises(AssertionError, match='attach_limit is set more than once, so "3"'):
+        known_options({**options, "attach_limit": 3})
