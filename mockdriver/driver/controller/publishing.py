@@ -63,11 +63,13 @@ class PublishingRpcs(ControllerBase):
             disk: Disk, existing: Attachment, others: Sequence[Attachment]
         ) -> bool:
             # The first publish of a declared volume sets its access, if the disk allows that.
+            if not access.is_declared(existing.tags):
+                return False
             try:
                 precondition(disk, [item for item in others if access.ACCESS_TYPE in item.tags])
             except (DiskNotFound, AttachedElsewhere, NotUsable):
                 return False
-            return access.is_declared(existing.tags)
+            return True
 
         attachment = self._cloud.attach(
             request.volume_id,
