@@ -161,7 +161,7 @@ class RuleChecker:
         self._record(entry, fields.check(call, self._history.capabilities))
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
-                if entry.deadline and entry.deadline.is_abandoned():
+                if entry.is_abandoned():
                     return call  # The history may already include the CO's later calls.
                 for check in checks:
                     for finding in check(call, self._history, self._driver):
@@ -199,7 +199,7 @@ class RuleChecker:
     def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
         """Record an error. `call` is None if the request was rejected before it was checked."""
         self.rejected(entry, error)
-        if entry.deadline and entry.deadline.is_abandoned():
+        if entry.is_abandoned():
             error, code = CallerGone("the CO never received the error"), "CANCELLED"
         if call is None:
             request = parse_message(entry.request_type, entry.request_bytes)

@@ -16,7 +16,12 @@ from mockdriver.client.errors import ControlError
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.partial_results import EvidenceMissing
 from mockdriver.client.rpc import Connection
-from mockdriver.client.warning_reporter import StrictModeError, WarningReporter, blank_warnings
+from mockdriver.client.warning_reporter import (
+    ZERO_TIMES_NOTICE,
+    StrictModeError,
+    WarningReporter,
+    blank_warnings,
+)
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.deprecated import with_attributes
 from mockdriver.validation.dropped_values import ignored
@@ -58,9 +63,7 @@ class Faults(control_rpcs.Faults):
         fault = fault_message(rpc, fields)
         self._warnings.report(blank_warnings(fields, is_fault=True))
         if fields.get("times") is not None and not fault.times:
-            self._warnings.notify(
-                ["fault.times: 0 means no limit; to turn a fault off, set enabled to false"]
-            )
+            self._warnings.notify([ZERO_TIMES_NOTICE])
         run_id = "" if fault.name else self._get_server().run_id
         created = self.CreateFault(fault=fault, before=before)
         handle = kind(self, created)

@@ -13,7 +13,7 @@ import grpc
 from mockdriver.client.control_rpcs import State
 from mockdriver.client.errors import ControlError
 from mockdriver.client.rpc import Connection
-from mockdriver.control.v1 import state_pb2
+from mockdriver.control.v1 import SESSION_KEY, state_pb2
 
 CONNECT_SECONDS = 5.0
 """How long a new session waits for the server, which allows for a port-forward to start."""
@@ -68,7 +68,7 @@ class Session:
             self._retry(probe)  # Another request is sent only once, when the server is back.
             return attempt()
 
-        connection.metadata, connection.send = (("mockdriver-session", self._token),), send
+        connection.metadata, connection.send = ((SESSION_KEY, self._token),), send
 
     def close(self) -> state_pb2.Cleanup:
         """Remove what the session has added. Raises ControlError."""

@@ -27,6 +27,8 @@ The pytest plugin installs such a handler.
 
 _Response = TypeVar("_Response")
 
+ZERO_TIMES_NOTICE = "fault.times: 0 means no limit; to turn a fault off, set enabled to false"
+
 _NOTICE = "notice: "
 _MAX_REMEMBERED = 1_000
 _CHANGING_NUMBERS = re.compile(r"\d+ older calls?")

@@ -22,11 +22,18 @@ from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.name_warnings import add_warnings, drop_joined_nodes
 from mockdriver.control.restart_gaps import add_restart_gap, excuse_earlier_mark
-from mockdriver.control.sessions import SESSION_KEY, Session, Sessions
+from mockdriver.control.sessions import Session, Sessions
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
-from mockdriver.control.v1 import cloud_pb2, diagnostics_pb2, faults_pb2, journal_pb2, state_pb2
+from mockdriver.control.v1 import (
+    SESSION_KEY,
+    cloud_pb2,
+    diagnostics_pb2,
+    faults_pb2,
+    journal_pb2,
+    state_pb2,
+)
 from mockdriver.control.verdict_rpcs import VerdictRpcs
 from mockdriver.state.server_state import ServerState
 

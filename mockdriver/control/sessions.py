@@ -28,9 +28,6 @@ from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, not_allowed
 
-SESSION_KEY = "mockdriver-session"
-"""The metadata key of a session's token."""
-
 _PREFIX = "mockdriver-test"
 _TOKEN = re.compile(rf"({_PREFIX}-(\w*)-\d+):(-1|\d{{1,18}})")
 

@@ -86,7 +86,7 @@ class RpcContext(CallContext):
 
     def raise_if_abandoned(self) -> None:
         """Raise CallerGone if the client has given up, even if this call has never blocked."""
-        if self.entry.deadline and self.entry.deadline.is_abandoned():
+        if self.entry.is_abandoned():
             self.cancel()
             self.raise_if_canceled()
 

@@ -149,6 +149,9 @@ class Entry:
             return (self.code,)
         return (TIMED_OUT,) if self.code == "OK" else (self.code, TIMED_OUT)
 
+    def is_abandoned(self) -> bool:
+        return self.deadline is not None and self.deadline.is_abandoned()
+
     def snapshot(self, *, ended: bool) -> Entry:
         """Return a copy that later updates do not affect.
 

@@ -18,14 +18,15 @@ def before_call(rpc: str, data: Data) -> list[str]:
     `data` is the request in protobuf JSON form. The caller must already have validated it.
     """
     from mockdriver.client.calls import expectation_warnings  # noqa: PLC0415 - keeps --help fast
-    from mockdriver.client.warning_reporter import blank_warnings  # noqa: PLC0415
+    from mockdriver.client.warning_reporter import (  # noqa: PLC0415
+        ZERO_TIMES_NOTICE,
+        blank_warnings,
+    )
 
     if rpc in ("CreateFault", "UpdateFault"):
         fault = data.get("fault") or {}
         if fault.get("times") in (0, "0"):
-            _print_notice(
-                "fault.times: 0 means no limit; to turn a fault off, set enabled to false"
-            )
+            _print_notice(ZERO_TIMES_NOTICE)
         ignored = [name for name in OUTPUT_ONLY_FAULT_FIELDS if name in fault]
         return [
             *blank_warnings(fault, is_fault=True),

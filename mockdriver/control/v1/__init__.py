@@ -6,6 +6,9 @@ Requests and responses share one message per resource, but some fields apply to 
 import re
 from typing import Any
 
+SESSION_KEY = "mockdriver-session"
+"""The metadata key of a session's token."""
+
 MESSAGE_FIELDS = ("warnings", "notices")
 """The fields in which a response comments on its request."""
 
