@@ -41,8 +41,8 @@ def override_problem(path: FieldPath, value: Any) -> ProblemText | None:
     if path.oneof is not None:
         known = [field.name for field in path.oneof.fields]
         return unknown_name_error("field", path.oneof.name, known)
-    if ANY in path.steps:
-        return "[*] is not allowed; expected an index such as [0]"
+    if ANY in path.steps and (value is not None or path.steps[-1] == ANY):
+        return "[*] can only clear a field of each item; expected an index such as [0]"
     data: dict[str, Any] = {}
     type_ = path.fields[0].containing_type
     assert type_ is not None
@@ -67,6 +67,10 @@ def _set_value(
 ) -> None:
     """Set a value in JSON data, creating missing parents. None clears the value."""
     step, field = steps[0], fields[0]
+    if step == ANY:
+        for item in container:
+            _set_value(item, steps[1:], fields[1:], value)
+        return
     empty: Any = {} if is_json_object(field) else "" if field.type == field.TYPE_STRING else 0
     if isinstance(container, list):
         container.extend(deepcopy(empty) for _ in range(len(container), int(step) + 1))

@@ -232,6 +232,16 @@ def test_override_creates_missing_parents_and_list_items() -> None:
     ]
 
 
+@pytest.mark.parametrize("count", [0, 2])
+def test_override_clears_a_field_of_each_list_item(count):
+    entry = {"volume": {"volume_id": "v"}}
+    response = csi_pb2.ListVolumesResponse(entries=[entry | {"status": {}}] * count)
+
+    actual = apply_overrides(response, {"entries[*].status": None})
+
+    assert actual == csi_pb2.ListVolumesResponse(entries=[entry] * count)
+
+
 def test_overriding_a_oneof_member_clears_the_other() -> None:
     source = csi_pb2.VolumeContentSource
     volume = csi_pb2.Volume(content_source=source(volume=source.VolumeSource(volume_id="v")))
@@ -250,6 +260,8 @@ def test_overriding_a_oneof_member_clears_the_other() -> None:
         ("published_volumes", "x", '"x" is not allowed; '),
         ("published_volumes", [[3]], "expected a mapping"),
         ("published_volumes[*]", "x", "an index such as [0]"),
+        ("published_volumes[*]", None, "an index such as [0]"),
+        ("published_volumes[*].volume_id", "x", "an index such as [0]"),
         ("accessible_topology", {"segment": {}}, 'unknown field "segment"'),
         ("accessible_topology.segments", {"\udfff": "a"}, "surrogate"),
         ("accessible_topology.segments.zone", [], "expected a string"),
