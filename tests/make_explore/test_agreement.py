@@ -12,7 +12,7 @@ from cluster.objects.volumes import (
     persistent_volume,
     volume_attachment,
 )
-from e2e.explore.verdicts import agreement
+from e2e.explore.verdicts import agreement, retries
 from e2e.explore.workloads import other_driver
 from mockdriver.control.v1.cloud_pb2 import Disk
 from mockdriver.driver.new_volumes import mutable_tags
@@ -91,7 +91,7 @@ def create(code, *zones):
     ],
 )
 def test_retry_must_keep_its_topology_while_the_volume_may_exist(calls, count):
-    assert len(list(agreement.changed_topologies(calls))) == count
+    assert len(list(retries.changed_retries(calls))) == count
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ from e2e.explore.run import api_proxy, components, evidence, facts
 from e2e.explore.run.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.run.patience import slowdown
 from e2e.explore.run.run_record import has_bare_nodes, report_problem, run_record, sidecar_names
-from e2e.explore.verdicts import agreement, sidecar_checks
+from e2e.explore.verdicts import retries, sidecar_checks
 from e2e.explore.workloads import other_driver
 
 _RETRY_SECONDS = 3.0
@@ -51,7 +51,7 @@ def settle(run: CurrentRun) -> None:
     time.sleep(sidecar_checks.DETECTOR_SECONDS)
     requests.update(api_proxy.observed()["requests"])
     is_spinning = _report_spinning(run, requests)
-    for subject, description in dict(agreement.changed_topologies(run.calls())).items():
+    for subject, description in dict(retries.changed_retries(run.calls())).items():
         report_problem(f"mismatch/{subject}", description)
     _report_foreign_call(run)
     facts.finish(run, requests)

@@ -1,0 +1,61 @@
+"""Run a job or some of its faults with one build, and read the results."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+
+from cluster.objects.kinds import Json
+from e2e.explore.exit_codes import FOUND
+from e2e.explore.supervisor.session import Job
+from mockdriver.explore.kinds import run_name
+
+Build = Callable[[Job], int]
+"""Runs a job with one build, and returns its exit code."""
+
+NO_FAULT = run_name(None)
+_STARTS = 2
+"""How often a job starts, if its first run fails."""
+
+
+class RerunFailed(Exception):
+    """A rerun could not start, so it neither confirms nor excuses a finding."""
+
+
+def variant(job: Job, name: str, *options: str) -> Job:
+    return job._replace(
+        directory=job.directory / name,
+        options=[*job.options, *options, "--output=json"],
+        output_name="report.json",
+    )
+
+
+def repeated(job: Job, name: str, fault: str, count: int) -> Job:
+    selection = ["--max-runs=0", "--rpc=*"] if fault == NO_FAULT else [f"--only={fault}"]
+    return variant(job, name, *selection, f"--repeat={count}")
+
+
+def run(build: Build, job: Job, starts: int = _STARTS) -> Json | None:
+    """Run a job, and return its report, or None if it could not be explored.
+
+    A fault at a request that only some runs make may never be reached, which is no error here.
+    """
+    for _ in range(starts):
+        code = build(job)
+        report: Json = json.loads(job.output.read_bytes() or "{}")
+        if report and (code in (0, FOUND) or report["error"].startswith("no fault was reached")):
+            return report
+    return None
+
+
+def error_of(job: Job) -> str:
+    text = job.report.read_text(encoding="utf-8")
+    return text[max(0, text.find("Error: ")) :].strip() or "the exploration was stopped"
+
+
+def rerun(build: Build, job: Job) -> Json:
+    """Run a job, and return its report. Raises RerunFailed."""
+    report = run(build, job)
+    if report is None:
+        raise RerunFailed(f"the rerun in {job.directory} could not start\n{error_of(job)}")
+    return report
