@@ -76,8 +76,12 @@ def create(code, *zones):
     topologies = [{"segments": {"zone": zone}} for zone in zones]
     requirements = {"requisite": topologies[::-1], "preferred": topologies}
     request = {"name": "pvc-1", "accessibility_requirements": requirements}
+    return call("CreateVolume", code, request)
+
+
+def call(rpc, code, request):
     return SimpleNamespace(
-        rpc="CreateVolume", code=code, timed_out=False, sequence=1, request=request
+        rpc=rpc, code=code, timed_out=False, sequence=1, request=request, node_id=""
     )
 
 
@@ -92,6 +96,34 @@ def create(code, *zones):
 )
 def test_retry_must_keep_its_topology_while_the_volume_may_exist(calls, count):
     assert len(list(retries.changed_retries(calls))) == count
+
+
+@pytest.mark.parametrize(
+    ("rpc", "field", "subject"),
+    [
+        ("ControllerModifyVolume", "mutable_parameters", "retry-parameters"),
+        ("ControllerExpandVolume", "capacity_range", "retry-size"),
+    ],
+)
+@pytest.mark.parametrize(
+    ("code", "volume", "value", "count"),
+    [
+        ("DEADLINE_EXCEEDED", "a", 2, 1),
+        ("DEADLINE_EXCEEDED", "a", 1, 0),
+        ("DEADLINE_EXCEEDED", "b", 2, 0),
+        ("INVALID_ARGUMENT", "a", 2, 0),
+        ("OK", "a", 2, 0),
+    ],
+)
+def test_modification_with_an_unknown_outcome_is_repeated(
+    rpc, field, subject, code, volume, value, count
+):
+    first = call(rpc, code, {"volume_id": "a", field: 1})
+    second = call(rpc, "OK", {"volume_id": volume, field: value})
+
+    found = retries.changed_retries([first, second])
+
+    assert [difference.subject for difference in found] == [subject] * count
 
 
 @pytest.mark.parametrize(

@@ -15,14 +15,14 @@ _MAX_EARLY_CALLS = 8
 
 
 @contextmanager
-def rejected(objects: Objects, rpc: RpcName, code: CodeName) -> Iterator[None]:
+def rejected(objects: Objects, rpc: RpcName, code: CodeName, *, volumes: int = 1) -> Iterator[None]:
     """Fail the RPC that the block asks for, until the sidecar has had time to report the error."""
     with objects.run.control.faults.add(rpc, code=code, message="rejected", optional=True) as fault:
         yield
         objects.run.patience.wait_until(lambda: fault.acted, f"a call of {rpc}")
         started = time.monotonic()
         objects.pause(f"while {rpc} returns {code}")
-        calls, seconds = fault.acted, time.monotonic() - started
+        calls, seconds = fault.acted // volumes, time.monotonic() - started
         problem = f"{rpc} was called {calls} times in {seconds:.0f} s"
         if rpc in RPCS:  # A sidecar polls with the others, so their calls need not be retries.
             objects.expect("backoff", calls <= _MAX_EARLY_CALLS + seconds, problem)

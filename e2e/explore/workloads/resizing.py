@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from cluster.objects.kinds import (
     CLAIM,
     POD,
@@ -21,6 +23,7 @@ from e2e.explore.workloads.definition import (
 )
 from e2e.explore.workloads.objects import Objects
 from e2e.explore.workloads.rejections import rejected
+from mockdriver.explore.call_identity import subject
 
 _EXPANDED_GIB = 2
 _EXPANDED = {"storage": f"{_EXPANDED_GIB}Gi"}
@@ -172,7 +175,21 @@ def expand_rejected(objects: Objects) -> None:
         claim = objects.bound_claim()
         with rejected(objects, "ControllerExpandVolume", code):
             objects.change_claim(claim, resources={"requests": _EXPANDED})
+            if code == "DEADLINE_EXCEEDED":  # The retries must keep the first size.
+                _wait_for_response(objects, claim, code)
+                objects.change_claim(claim, resources={"requests": {"storage": "1536Mi"}})
         _finish_expansion(objects, claim)
+
+
+def _wait_for_response(objects: Objects, claim: str, code: str) -> None:
+    """Wait until the latest call for a claim's volume has returned this code."""
+    disk = objects.volume_of(claim)["spec"]["csi"]["volumeHandle"]
+
+    def has_returned() -> bool:
+        codes = [call.code for call in objects.run.calls() if subject(call) == disk]
+        return codes[-1:] == [code]
+
+    objects.wait_for_step(CLAIM, claim, f"gets {code}", has_returned)
 
 
 @sidecar_workload({RESIZER: NO_FAULTS})
@@ -189,10 +206,27 @@ def modify_rejected(objects: Objects) -> None:
         objects.change_claim(claim, volumeAttributesClassName=old)
         objects.change_claim(first, volumeAttributesClassName=None)
         objects.pause(f"after leaving the {label} class")
-    with rejected(objects, "ControllerModifyVolume", "DEADLINE_EXCEEDED"):
-        objects.change_claim(claim, volumeAttributesClassName=new)
-    for name in (claim, first):
+    reverted = objects.bound_claim(volumeAttributesClassName=old)
+    next_classes = {claim: last, reverted: old, first: None}
+    _change_after_timeout(objects, new, next_classes)
+    for name in next_classes:
         modify_claim(objects, name, last)
+
+
+def _change_after_timeout(
+    objects: Objects, new: str, next_classes: Mapping[str, str | None]
+) -> None:
+    """Give each claim its next class while the outcome of a change to `new` is unknown."""
+    with rejected(
+        objects, "ControllerModifyVolume", "DEADLINE_EXCEEDED", volumes=len(next_classes)
+    ):
+        for claim in next_classes:
+            objects.change_claim(claim, volumeAttributesClassName=new)
+        for claim, name in next_classes.items():
+            _wait_for_response(objects, claim, "DEADLINE_EXCEEDED")
+            objects.change_claim(claim, volumeAttributesClassName=name)
+    for claim in next_classes:
+        _wait_for_response(objects, claim, "OK")
 
 
 @sidecar_workload(
