@@ -27,7 +27,7 @@ func main() {
 	server := flag.String("server", "", "the API server's URL, on loopback")
 	certificate := flag.String("certificate", "", "the API server's certificate, which the proxy also serves")
 	key := flag.String("key", "", "the key of that certificate")
-	tokenFile := flag.String("token-file", "", "a token that may annotate any object, to cause conflicts")
+	tokenFile := flag.String("token-file", "", "a token that may change any object, to act as another controller")
 	control := flag.String("control", "", "the Unix socket to create for control requests")
 	sidecars := flag.String("sidecars", "", "the components that see no other environment's objects, separated by commas")
 	environment := flag.String("environment", "", "the name of their environment")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log"
@@ -26,13 +27,14 @@ type proxy struct {
 	http.Handler
 	runs      runs
 	scope     scope
-	upstream  *url.URL
 	transport http.RoundTripper
-	token     string
+	admin     adminClient
+	other     otherController
 }
 
 func newProxy(upstream *url.URL, transport http.RoundTripper, token string) *proxy {
-	p := &proxy{upstream: upstream, transport: transport, token: token}
+	p := &proxy{transport: transport, admin: adminClient{upstream, transport, token}}
+	p.other = otherController{api: p.admin, runs: &p.runs, objects: map[string]*tracked{}}
 	p.runs.start("")
 	p.Handler = &httputil.ReverseProxy{
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(upstream) },
@@ -48,15 +50,25 @@ func (p *proxy) RoundTrip(original *http.Request) (*http.Response, error) {
 	component, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	r.URL.Path, r.URL.RawPath = "/"+path, ""
 	parsed := parse(r)
-	target := component + "/" + parsed.verb + "/" + parsed.resource
 	if parsed.resource == "" {
 		return p.transport.RoundTrip(r)
 	}
-	p.runs.request(component + " " + r.Method + " " + r.URL.Path)
-	if parsed.verb != "" && parsed.verb != "watch" {
-		return p.write(r, parsed, target)
-	}
+	name := component + " " + r.Method + " " + r.URL.Path
+	p.runs.request(name)
 	acceptJSON(r.Header)
+	response, err := p.send(r, component, parsed)
+	// An injected error is not the response to any request.
+	if err == nil && response.StatusCode >= http.StatusBadRequest && response.Request != nil {
+		p.runs.reject(name + " rejected with " + errorKind(response))
+	}
+	return response, err
+}
+
+func (p *proxy) send(r *http.Request, component string, parsed request) (*http.Response, error) {
+	target := component + "/" + parsed.verb + "/" + parsed.resource
+	if parsed.verb != "" && parsed.verb != "watch" {
+		return p.write(r, component, parsed, target)
+	}
 	response, err := p.transport.RoundTrip(r)
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
@@ -69,11 +81,13 @@ func (p *proxy) RoundTrip(original *http.Request) (*http.Response, error) {
 	return response, p.scope.filterList(component, response)
 }
 
-func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Response, error) {
+func (p *proxy) write(r *http.Request, component string, parsed request, target string) (*http.Response, error) {
 	kinds := []string{failedWrite, lostWrite}
-	if canConflict, err := hasPrecondition(r); err != nil {
+	canConflict, err := hasPrecondition(r)
+	if err != nil {
 		return nil, err
-	} else if canConflict {
+	}
+	if canConflict {
 		kinds = append(kinds, conflictingWrite)
 	}
 	kind := p.runs.offer(target, kinds)
@@ -103,7 +117,7 @@ func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Res
 		}
 		return response, err
 	}
-	return p.transport.RoundTrip(r)
+	return p.other.write(r, component, parsed, canConflict)
 }
 
 // hasPrecondition returns whether the write depends on the object's resourceVersion.
@@ -119,18 +133,28 @@ func hasPrecondition(r *http.Request) (bool, error) {
 // annotate changes an object as another client would, so that the API server reports a conflict.
 // A made-up conflict would be unfair to a component that waits for the newer version to arrive.
 func (p *proxy) annotate(object string) error {
-	patch := fmt.Sprintf(`{"metadata":{"annotations":{"e2e.mockdriver.example.com/conflict":"%d"}}}`, time.Now().UnixNano())
-	r, err := http.NewRequest(http.MethodPatch, p.upstream.JoinPath(object).String(), strings.NewReader(patch))
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Authorization", "Bearer "+p.token)
-	r.Header.Set("Content-Type", "application/merge-patch+json")
-	response, err := p.transport.RoundTrip(r)
+	annotations := map[string]string{"e2e.mockdriver.example.com/conflict": fmt.Sprint(time.Now().UnixNano())}
+	response, err := p.admin.send(http.MethodPatch, object, map[string]any{"annotations": annotations})
 	if err != nil {
 		return err
 	}
 	return response.Body.Close()
+}
+
+// errorKind describes an error response without its values, as in "422 FieldValueForbidden at spec".
+func errorKind(response *http.Response) string {
+	var failure struct {
+		Details struct {
+			Causes []struct{ Reason, Field string }
+		}
+	}
+	kind := fmt.Sprint(response.StatusCode)
+	if body, err := readBody(response); err == nil && json.Unmarshal(body, &failure) == nil {
+		for _, cause := range failure.Details.Causes {
+			kind += " " + cause.Reason + " at " + cause.Field
+		}
+	}
+	return kind
 }
 
 // status returns an error response in the API server's format.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,9 +20,13 @@ const (
 )
 
 func proxyOf(t *testing.T, response string) *proxy {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return proxyFor(t, func(w http.ResponseWriter, _ *http.Request) {
 		must(io.WriteString(w, response))
-	}))
+	})
+}
+
+func proxyFor(t *testing.T, handler http.HandlerFunc) *proxy {
+	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	p := newProxy(must(url.Parse(server.URL)), server.Client().Transport, "")
 	p.scope = scope{[]string{"csi-attacher"}, "mock-1", regexp.MustCompile(`mock-\d+`)}
@@ -64,4 +69,21 @@ func TestOnlySidecarsGetFilteredLists(t *testing.T) {
 	p := proxyOf(t, all)
 	expectBody(t, p, "/csi-attacher/api/v1/pods", `{"items":["mock-1","shared"]}`)
 	expectBody(t, p, "/kubelet/api/v1/pods", all)
+}
+
+func TestErrorsAreCountedByCauseUnlessInjected(t *testing.T) {
+	const failure = `{"details":{"causes":[{"reason":"FieldValueForbidden","field":"spec"}]}}`
+	p := proxyFor(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		must(io.WriteString(w, failure))
+	})
+	p.runs.start("csi-attacher/patch/persistentvolumes:1:failed-write")
+	sendWrite(p, http.MethodPatch, "{}")
+	if got := sendWrite(p, http.MethodPatch, "{}").Body.String(); got != failure {
+		t.Errorf("the client got %q", got)
+	}
+	want := map[string]int{"csi-attacher PATCH /api/v1/persistentvolumes/mock-1 rejected with 422 FieldValueForbidden at spec": 1}
+	if got := p.runs.current().Errors; !maps.Equal(got, want) {
+		t.Errorf("counted %v", got)
+	}
 }

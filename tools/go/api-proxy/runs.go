@@ -16,6 +16,10 @@ type observed struct {
 	Reached bool `json:"reached"`
 	// Requests counts the requests by component, method and path.
 	Requests map[string]int `json:"requests"`
+	// Errors counts the API server's own errors by request and kind.
+	Errors map[string]int `json:"errors"`
+	// Losses maps COMPONENT/KIND/FIELD to a request that removed the metadata of otherController.
+	Losses map[string]string `json:"losses"`
 	// Expired is whether the fault has ended a watch that the component has not started again.
 	Expired bool `json:"expired"`
 }
@@ -33,7 +37,8 @@ func (r *runs) start(fault string) observed {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	previous := r.observed
-	r.fault, r.counts, r.observed = fault, map[string]int{}, observed{Faults: []string{}, Requests: map[string]int{}}
+	r.fault, r.counts = fault, map[string]int{}
+	r.observed = observed{Faults: []string{}, Requests: map[string]int{}, Errors: map[string]int{}, Losses: map[string]string{}}
 	return previous
 }
 
@@ -43,6 +48,8 @@ func (r *runs) current() observed {
 	defer r.mutex.Unlock()
 	result := r.observed
 	result.Requests = maps.Clone(result.Requests)
+	result.Errors = maps.Clone(result.Errors)
+	result.Losses = maps.Clone(result.Losses)
 	return result
 }
 
@@ -50,6 +57,24 @@ func (r *runs) request(name string) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	r.observed.Requests[name]++
+}
+
+func (r *runs) reject(name string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.observed.Errors[name]++
+}
+
+func (r *runs) lose(subject, request string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.observed.Losses[subject] = request
+}
+
+func (r *runs) hasFault(fault string) bool {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	return r.fault == fault
 }
 
 // offer counts a write or a deletion, and returns which of the kinds to inject into it, or "".

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -29,10 +27,13 @@ func (s scope) hides(component string, object []byte) bool {
 	return owner != nil && string(owner) != s.environment
 }
 
+func (s scope) owns(object []byte) bool {
+	return string(s.environments.Find(object)) == s.environment
+}
+
 // filterList removes the hidden items if the response is a list.
 func (s scope) filterList(component string, response *http.Response) error {
-	body, err := io.ReadAll(response.Body)
-	response.Body.Close()
+	body, err := readBody(response)
 	if err != nil {
 		return err
 	}
@@ -43,8 +44,7 @@ func (s scope) filterList(component string, response *http.Response) error {
 		list["items"] = must(json.Marshal(items))
 		body = must(json.Marshal(list))
 	}
-	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	response.Header.Del("Content-Length")
+	setBody(response, body)
 	return nil
 }
 

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const volumePath = "/csi-attacher/api/v1/persistentvolumes/mock-1"
+
+// volumeServer serves one PersistentVolume. A write replaces the metadata fields that it sets.
+func volumeServer() http.HandlerFunc {
+	version := 1
+	stored := map[string]any{"name": "mock-1", "uid": "u", "resourceVersion": "1"}
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("watch") {
+			respond(w, objectEvent{Type: "DELETED"})
+			return
+		}
+		var write struct{ Metadata map[string]any }
+		if json.NewDecoder(r.Body).Decode(&write) == nil {
+			if expected, ok := write.Metadata["resourceVersion"]; ok && expected != stored["resourceVersion"] {
+				w.WriteHeader(http.StatusConflict)
+				return
+			}
+			maps.Copy(stored, write.Metadata)
+			version++
+			stored["resourceVersion"] = fmt.Sprint(version)
+		}
+		respond(w, map[string]any{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": stored})
+	}
+}
+
+func sendWrite(p *proxy, method, metadata string) *httptest.ResponseRecorder {
+	recorder := httptest.NewRecorder()
+	p.ServeHTTP(recorder, httptest.NewRequest(method, volumePath, strings.NewReader(`{"metadata":`+metadata+`}`)))
+	return recorder
+}
+
+func TestWriteThatRemovesForeignMetadataIsNoticed(t *testing.T) {
+	for _, fault := range []string{foreignMetadata, "csi-attacher" + lateMetadata} {
+		for patch, want := range map[string][]string{
+			`{"generation":2}`:       nil,
+			`{"finalizers":["own"]}`: {"csi-attacher/PersistentVolume/finalizer"},
+			`{"labels":null}`:        {"csi-attacher/PersistentVolume/label"},
+			`{"annotations":{}}`:     {"csi-attacher/PersistentVolume/annotation"},
+		} {
+			p := proxyFor(t, volumeServer())
+			p.runs.start(fault)
+			created := sendWrite(p, http.MethodPost, "{}").Body.String()
+			if strings.Contains(created, foreignPrefix) != (fault == foreignMetadata) {
+				t.Errorf("%s: created %s", fault, created)
+			}
+			sendWrite(p, http.MethodPatch, patch)
+			if got := slices.Collect(maps.Keys(p.runs.current().Losses)); !slices.Equal(got, want) {
+				t.Errorf("%s, %s: lost %v, want %v", fault, patch, got, want)
+			}
+		}
+	}
+}
+
+func TestLateMetadataLetsTheRetryOfAConflictSucceed(t *testing.T) {
+	p := proxyFor(t, volumeServer())
+	p.runs.start("csi-attacher" + lateMetadata)
+	first := sendWrite(p, http.MethodPatch, `{"resourceVersion":"1"}`).Code
+	second := sendWrite(p, http.MethodPatch, `{"resourceVersion":"2"}`).Code
+	if first != http.StatusConflict || second != http.StatusOK {
+		t.Errorf("got %d and %d", first, second)
+	}
+}
+
+func TestEventsBeforeTheForeignMetadataAreHidden(t *testing.T) {
+	const event = `{"type":"MODIFIED","object":{"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"mock-1","uid":"u","resourceVersion":"%d"}}}`
+	p := proxyFor(t, volumeServer())
+	p.runs.start(foreignMetadata)
+	if !p.other.hidesEvent(fmt.Appendf(nil, event, 1)) || p.other.hidesEvent(fmt.Appendf(nil, event, 2)) {
+		t.Error("only the first version must be hidden")
+	}
+}
