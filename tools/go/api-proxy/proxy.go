@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -150,7 +151,7 @@ func errorKind(response *http.Response) string {
 	}
 	kind := fmt.Sprint(response.StatusCode)
 	if body, err := readBody(response); err == nil && json.Unmarshal(body, &failure) == nil {
-		for _, cause := range failure.Details.Causes {
+		for _, cause := range slices.Compact(failure.Details.Causes) {
 			kind += " " + cause.Reason + " at " + cause.Field
 		}
 	}

@@ -72,7 +72,8 @@ func TestOnlySidecarsGetFilteredLists(t *testing.T) {
 }
 
 func TestErrorsAreCountedByCauseUnlessInjected(t *testing.T) {
-	const failure = `{"details":{"causes":[{"reason":"FieldValueForbidden","field":"spec"}]}}`
+	const cause = `{"reason":"FieldValueForbidden","field":"spec"}`
+	const failure = `{"details":{"causes":[` + cause + "," + cause + `]}}`
 	p := proxyFor(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnprocessableEntity)
 		must(io.WriteString(w, failure))
