@@ -339,6 +339,24 @@ def test_sidecar_lists_again_after_a_missed_deletion(explore, environment):
     assert "injected fault" in environment.sidecars[-1].process.log.read_text()
 
 
+def test_attacher_keeps_foreign_metadata_only_if_it_has_seen_it(explore):
+    seen, late = "objects:1:foreign-metadata", "csi-attacher:1:late-metadata"
+
+    _, report = explore("attach", "--kind=foreign-metadata", "--kind=late-metadata", "-ojson")
+
+    assert outcomes(report) == {"without faults": "passed", seen: "passed", late: "finding"}
+    (finding,) = json.loads(report)["findings"]
+    assert subjects(finding) == ["lost-metadata/csi-attacher/VolumeAttachment/finalizer"]
+
+
+def test_provisioner_survives_responses_without_optional_fields(explore, environment):
+    _, report = explore("clone", "--kind=omitted-fields", "-ojson")
+
+    assert outcomes(report)["responses:1:omitted-fields"] == "passed"
+    calls = environment.driver.control.calls("CreateVolume")
+    assert [list(call.response["volume"]) for call in calls if call.faults] == [["volume_id"]] * 3
+
+
 def test_wrapper_script_is_killed_together_with_its_sidecar(tmp_path, monkeypatch):
     monkeypatch.setenv(DIRECTORY_VARIABLE, str(tmp_path))
     sidecar = [sys.executable, "-uc", "print(); input()", f"--kubeconfig={tmp_path}/csi-resizer"]

@@ -9,10 +9,15 @@ from __future__ import annotations
 
 import json
 import re
+from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+from e2e.explore.families.errors import GENERAL_KINDS, general_kinds
+from e2e.explore.gate.components import COMPONENTS
+from e2e.explore.workloads.catalog import WORKLOADS
+from e2e.explore.workloads.definition import ALL_FAULTS
 from mockdriver import durations
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.rpcs import RPCS
@@ -75,7 +80,27 @@ def _control_rpcs() -> Iterable[tuple[str, ...]]:
         yield f"[`{name}`](../../{service.file.name})", ", ".join(rpcs)
 
 
-_LISTS = {"RPCs": _rpcs, "control RPCs": _control_rpcs}
+def _component_faults() -> Iterable[tuple[str, ...]]:
+    """Yield a header row, and the workloads that each --component runs with each kind of fault."""
+    components = {each.programs[0]: each for each in COMPONENTS.values()}
+    workloads: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for sidecar, component in components.items():
+        for name in component.workload_names():
+            workload = component.adapt(WORKLOADS[name])
+            for faults in (*workload.gates[sidecar], *general_kinds(workload)):
+                workloads[sidecar, faults].append(name)
+    yield "Faults", *components
+    for faults in (*ALL_FAULTS, *GENERAL_KINDS):
+        cells = (
+            "All"
+            if workloads[sidecar, faults] == each.workload_names()
+            else _code_list(workloads[sidecar, faults])
+            for sidecar, each in components.items()
+        )
+        yield f"`{faults}`", *cells
+
+
+_LISTS = {"RPCs": _rpcs, "control RPCs": _control_rpcs, "component faults": _component_faults}
 """The function that yields the rows of each table, by the text of its marker."""
 
 

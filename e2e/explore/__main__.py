@@ -18,6 +18,7 @@ from cluster.signals import handle_termination_signals
 from cluster.waiting import WaitTimeout
 from e2e.explore.arguments import NOMAD, parse
 from e2e.explore.exit_codes import CANNOT_EXPLORE, INTERRUPTED, summarize
+from e2e.explore.families import omitted_fields
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.families.family import Family
 from e2e.explore.gate.gate import run_gate
@@ -68,6 +69,8 @@ def _prepare(request: Request) -> None:
         if not workload.bare_nodes:
             parts |= Parts.REAL_NODES if workload.real_nodes else Parts.HOLLOW_NODES
     prepare(request.programs, parts, tools=["api-proxy"])
+    if request.is_gate:
+        omitted_fields.download_spec()  # A failure during a run would only skip that check.
     print(versions.describe(request.programs, request.workloads), flush=True)
 
 

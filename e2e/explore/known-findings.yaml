@@ -213,3 +213,23 @@
   problems: [leak CreateVolumeGroupSnapshot, reported stuck/VolumeGroupSnapshotContent]
   intermittent: true
   reason: docs/kubernetes/upstream-bugs.md#a-restarted-snapshot-controller-can-leak-a-group-snapshot
+
+# `no-attach` has no finalizer.
+- workload: "*"
+  faults: [csi-attacher:1:late-metadata]
+  problems: [reported lost-metadata/csi-attacher/VolumeAttachment/finalizer]
+  intermittent: true
+  reason: docs/kubernetes/upstream-bugs.md#csi-attacher-can-remove-a-new-finalizer-of-another-controller
+
+# Which contents exist depends on the workload.
+- workload: "*"
+  faults: [csi-snapshotter:1:late-metadata, snapshot-controller:1:late-metadata]
+  problems:
+    - reported lost-metadata/csi-snapshotter/VolumeSnapshotContent/annotation
+    - reported lost-metadata/csi-snapshotter/VolumeGroupSnapshotContent/annotation
+    - reported lost-metadata/snapshot-controller/VolumeSnapshotContent/annotation
+    - reported lost-metadata/snapshot-controller/VolumeSnapshotContent/finalizer
+    - reported lost-metadata/snapshot-controller/VolumeGroupSnapshotContent/annotation
+    - reported lost-metadata/snapshot-controller/VolumeGroupSnapshotContent/finalizer
+  intermittent: true
+  reason: docs/kubernetes/upstream-bugs.md#snapshot-contents-can-lose-new-annotations-and-finalizers

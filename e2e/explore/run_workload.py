@@ -10,10 +10,10 @@ import sys
 
 from cluster.api import ApiError
 from cluster.waiting import WaitTimeout
-from e2e.explore.families import api_faults, startup_faults
+from e2e.explore.families import api_faults, errors, omitted_fields, startup_faults
 from e2e.explore.run import facts
 from e2e.explore.run.current_run import CurrentRun, current_run
-from e2e.explore.run.run_record import report_problem, run_record
+from e2e.explore.run.run_record import current_fault, report_problem, run_record
 from e2e.explore.verdicts import agreement
 from e2e.explore.workloads.catalog import WORKLOADS
 from e2e.explore.workloads.objects import Cancelled, Objects
@@ -22,12 +22,14 @@ from e2e.explore.workloads.objects import Cancelled, Objects
 def _run(name: str, run: CurrentRun) -> None:
     api_faults.begin()
     startup_faults.begin(run)
-    with Objects(run) as objects:
+    errors.offer_general_faults()
+    with omitted_fields.injected(run), Objects(run) as objects:
         try:
             WORKLOADS[name].steps(objects)
             with run_record() as record:
                 is_whole = not (record.is_cancelled or record.has_lost_sources)
-            if is_whole:
+            # Without the optional fields, the API cannot know a volume's size or zone.
+            if is_whole and current_fault() != omitted_fields.FAULT:
                 agreement.check(run)
                 facts.note_objects(run, "at the end")
         except Cancelled:

@@ -117,6 +117,23 @@ def test_facts_keep_sizes_but_not_ids_or_times():
     ]
 
 
+def test_distinct_generated_names_stay_distinct():
+    identities = [("Claim", "w-bbbbbbbb", "1-1"), ("Claim", "w-aaaaaaaa", "2-2")]
+    response = {"volume": {"volume_id": "vol-00000007"}}
+    names = facts.stable_names(
+        identities, [SimpleNamespace(request={"name": "pvc-2-2"}, response=response)]
+    )
+    noted = ["a w-aaaaaaaa", "b w-bbbbbbbb", "c vol-00000007", "d csi-11111111", "d csi-22222222"]
+
+    assert list(facts.comparable(noted * 2, names, "mock-1")) == [
+        "a Claim-2",
+        "b Claim-1",
+        "c id-of-pvc-uid-of-Claim-2",
+        "d csi-ID",
+        "2 different IDs in d csi-ID",
+    ]
+
+
 @pytest.mark.parametrize(("seconds", "count"), [(5, 3), (100, 0)])
 def test_repeats_are_a_loop_only_in_a_short_time(seconds, count):
     logs = {"csi-resizer": b"I1227 1 controller.go:12] syncing\n" * 2000}

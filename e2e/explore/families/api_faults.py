@@ -7,14 +7,15 @@ lost-write`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 
 from cluster.cluster import Cluster
 from cluster.driver_environment import DriverEnvironment
+from cluster.objects.kinds import Json
 from cluster.waiting import WaitTimeout
 from e2e.explore.families.family import Family
-from e2e.explore.run import api_proxy
+from e2e.explore.run import api_proxy, foreign_metadata
 from e2e.explore.run.current_run import CurrentRun
 from e2e.explore.run.run_record import (
     current_fault,
@@ -55,15 +56,17 @@ def begin() -> None:
     api_proxy.set_fault(current_fault())
 
 
-def end(run: CurrentRun) -> Mapping[str, int]:
-    """Remove the fault, and tell `mockdriver explore` about it. Return the counts of requests."""
+def end(run: CurrentRun) -> Json:
+    """Remove the fault, and tell `mockdriver explore` about it. Return what the proxy saw."""
     if current_fault_kind() == _MISSED_DELETION:
         _wait_for_new_watch(run)
-    observed = api_proxy.set_fault("")
+    # The other controller obstructs nothing, so it also checks the writes of the cleanup.
+    remains = current_fault_kind() in foreign_metadata.KINDS
+    observed = api_proxy.set_fault(current_fault() if remains else "")
     offer_faults(sorted(filter(_is_offered, observed["faults"])))
     if observed["reached"]:
         report_fault_reached()
-    return dict(observed["requests"])
+    return observed
 
 
 def _wait_for_new_watch(run: CurrentRun) -> None:

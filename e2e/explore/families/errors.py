@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from e2e.explore.families import omitted_fields
 from e2e.explore.families.family import Family
+from e2e.explore.run import foreign_metadata
+from e2e.explore.run.run_record import faulted_components, offer_faults, sidecar_names
 from e2e.explore.workloads.definition import FamilyName, Workload
 from mockdriver.explore.kinds import DEFAULT_KINDS
+
+GENERAL_KINDS = (*foreign_metadata.KINDS, omitted_fields.KIND)
+"""The kinds that last for a whole run. They run only with --component, --kind or --only."""
 
 
 class Errors(Family):
@@ -22,4 +28,20 @@ class Errors(Family):
         return [*(kind.name for kind in DEFAULT_KINDS), *unready, *workload.custom_kinds]
 
     def custom_kinds(self, workload: Workload) -> Sequence[str]:
-        return workload.custom_kinds
+        return [*workload.custom_kinds, *GENERAL_KINDS]
+
+
+def offer_general_faults() -> None:
+    sidecars = sorted(set(faulted_components()) & set(sidecar_names()))
+    late = foreign_metadata.late_faults(sidecars)
+    offer_faults([foreign_metadata.FAULT, *late, omitted_fields.FAULT])
+
+
+def general_kinds(workload: Workload) -> list[str]:
+    """Return those of GENERAL_KINDS that --component injects into a workload."""
+    kinds = [foreign_metadata.KIND]
+    if FamilyName.API in workload.gates[workload.tested_programs[0]]:
+        kinds.append(foreign_metadata.LATE_KIND)
+    if workload.checks_optional_fields:
+        kinds.append(omitted_fields.KIND)
+    return kinds

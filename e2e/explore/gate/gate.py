@@ -17,6 +17,7 @@ from cluster.builds.kubernetes_programs import sidecar_names
 from cluster.objects.kinds import Json
 from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, summary_lines
 from e2e.explore.families.catalog import ERRORS
+from e2e.explore.families.errors import general_kinds
 from e2e.explore.gate.causes import cause_lines
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.supervisor.request import Request
@@ -85,6 +86,7 @@ def _tasks(request: Request, judge: Judge, directory: Path) -> Iterator[Callable
         yield partial(
             judge.without_faults,
             Job(workload, ERRORS, directory / workload.name / "no-faults", options),
+            general_kinds(workload),
         )
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Callable
 
 from cluster.objects.kinds import Json
 from e2e.explore.exit_codes import FOUND
+from e2e.explore.run import attempts
 from e2e.explore.supervisor.session import Job
 from mockdriver.explore.kinds import run_name
 
@@ -16,6 +18,7 @@ Build = Callable[[Job], int]
 NO_FAULT = run_name(None)
 _STARTS = 2
 """How often a job starts, if its first run fails."""
+_ATTEMPTS_FILE = "attempts.jsonl"
 
 
 class RerunFailed(Exception):
@@ -27,6 +30,7 @@ def variant(job: Job, name: str, *options: str) -> Job:
         directory=job.directory / name,
         options=[*job.options, *options, "--output=json"],
         output_name="report.json",
+        variables={attempts.FILE_VARIABLE: str((job.directory / name / _ATTEMPTS_FILE).absolute())},
     )
 
 
@@ -59,3 +63,8 @@ def rerun(build: Build, job: Job) -> Json:
     if report is None:
         raise RerunFailed(f"the rerun in {job.directory} could not start\n{error_of(job)}")
     return report
+
+
+def attempts_of(job: Job) -> list[tuple[str, Counter[str]]]:
+    """Return the fault and the counts of requests for each run of a finished job."""
+    return attempts.read(job.directory / _ATTEMPTS_FILE)

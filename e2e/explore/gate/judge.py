@@ -14,6 +14,7 @@ from pathlib import Path
 
 from cluster.objects.kinds import Json
 from e2e.explore.gate import comparison, jobs
+from e2e.explore.gate.attempt_comparison import AttemptComparison
 from e2e.explore.gate.jobs import NO_FAULT, Build, RerunFailed
 from e2e.explore.run import facts
 from e2e.explore.supervisor.session import Job
@@ -49,16 +50,19 @@ class Judge:
         self._pinned = pinned
         self._compares = compares
         self._excuses = excuses
+        self._attempts = AttemptComparison(own, pinned)
         self._confirmed: set[str] = set()
         """The problems that have already failed the gate, and need no more runs."""
 
     def with_faults(self, job: Job, kinds: list[str]) -> Verdict:
         return self._judge(job, jobs.variant(job, "", *(f"--kind={kind}" for kind in kinds)))
 
-    def without_faults(self, job: Job) -> Verdict:
+    def without_faults(self, job: Job, general_kinds: list[str]) -> Verdict:
+        """Compare the builds' facts. The run with foreign metadata is the user's second one."""
         first, second = _COMPARED_RUNS
         own, pinned = job.directory / "facts", job.directory / "pinned-facts"
-        verdict = self._judge(job, _recording(jobs.repeated(job, "", NO_FAULT, first), own))
+        selected = jobs.variant(job, "", "--rpc=*", *(f"--kind={kind}" for kind in general_kinds))
+        verdict = self._judge(job, _recording(selected, own))
         if verdict.error or not self._compares:
             return verdict
         batches = [
@@ -71,14 +75,12 @@ class Judge:
                 jobs.repeated(job, f"comparison-{number}", NO_FAULT, count), directory
             )
             if jobs.run(build, batch) is None:
-                verdict.differences, verdict.error = (
-                    [],
-                    "" if verdict.findings else jobs.error_of(batch),
-                )
+                verdict.error = "" if verdict.findings else jobs.error_of(batch)
+                return verdict
+            differences = comparison.differences(*map(comparison.read_runs, (own, pinned)))
+            if not differences:
                 break
-            verdict.differences = comparison.differences(*map(comparison.read_runs, (own, pinned)))
-            if not verdict.differences:
-                break
+        verdict.differences += differences
         return verdict
 
     def _judge(self, job: Job, selected: Job) -> Verdict:
@@ -97,6 +99,11 @@ class Judge:
                     verdict.findings.append(finding)
                     break
                 verdict.excused.append((reason, finding | {"faults": [fault]}))
+        if self._compares and not verdict.findings:
+            try:
+                verdict.differences = list(self._attempts.differences(job))
+            except RerunFailed as error:
+                verdict.error = str(error)
         return verdict
 
     def _judge_failed_start(self, job: Job, error: str) -> Verdict:
@@ -161,4 +168,4 @@ def _new_problems(report: Json) -> Iterator[str]:
 
 def _recording(job: Job, directory: Path) -> Job:
     directory.mkdir(parents=True, exist_ok=True)
-    return job._replace(variables={facts.DIRECTORY_VARIABLE: str(directory)})
+    return job._replace(variables={**job.variables, facts.DIRECTORY_VARIABLE: str(directory)})

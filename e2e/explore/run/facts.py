@@ -11,12 +11,16 @@ import re
 import time
 import uuid
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from cluster.objects.events import event_time
 from cluster.objects.kinds import CAPACITY, EVENT, POD
+from e2e.explore.run import components, foreign_metadata
 from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.run_record import current_fault, faulted_components, run_record
+from mockdriver.client import Call
+from mockdriver.explore.call_identity import created_ids, subject
 
 DIRECTORY_VARIABLE = "MOCKDRIVER_E2E_FACTS"
 """Names a directory that gets a file for each run. Without it, no facts are recorded."""
@@ -36,35 +40,73 @@ _POLLING_RPCS = re.compile("Probe|GetPlugin|Capabilities|Node|ListVolumes")
 
 def note_objects(run: CurrentRun, moment: str) -> None:
     """Record the run's objects. `moment` says when, as in "at the end"."""
-    if DIRECTORY_VARIABLE not in os.environ:
+    if not _is_recording():
         return
     time.sleep(_SETTLING_SECONDS)
     for item in [*run.objects(), *run.objects_of(CAPACITY)]:
         if item["metadata"].get("generateName"):
             del item["metadata"]["name"]
         if item["kind"] != POD.name:
-            _note(run, flatten(f"object {moment}: {item['kind']}", item))
+            _note(flatten(f"object {moment}: {item['kind']}", item))
 
 
 def finish(run: CurrentRun, api_requests: Iterable[str]) -> None:
     """Record the run's requests and Warning Events, and save all of its facts."""
-    if DIRECTORY_VARIABLE not in os.environ:
+    if not _is_recording():
         return
     for call in run.all_calls():
         if not _POLLING_RPCS.search(call.rpc):
-            _note(run, flatten(f"request {call.rpc}", call.request))
+            _note(flatten(f"request {call.rpc}", call.request))
     done = Counter(
         (call.rpc, str(sorted(flatten("", call.request))))
         for call in run.calls()
-        if call.code == "OK"
+        if call.code == "OK" and components.callers(call.rpc)[0] in faulted_components()
     )
-    _note(run, (f"repeat of a successful {rpc}" for (rpc, _), count in done.items() if count > 1))
+    _note((f"repeat of a successful {rpc}" for (rpc, _), count in done.items() if count > 1))
     writes = [key for key in api_requests if " GET " not in key and CAPACITY.plural not in key]
-    _note(run, (f"write {key}" for key in writes))
-    _note(run, _warnings(run))
-    Path(os.environ[DIRECTORY_VARIABLE], f"{uuid.uuid4().hex}.txt").write_bytes(
-        _notes().read_bytes()
-    )
+    _note(f"write {key}" for key in writes)
+    _note(_warnings(run))
+    with run_record() as record:
+        names = stable_names(record.identities, run.calls())
+    lines = comparable(_notes().read_text("utf-8").splitlines(), names, run.namespace)
+    file = Path(os.environ[DIRECTORY_VARIABLE], f"{uuid.uuid4().hex}.txt")
+    file.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8")
+
+
+def _is_recording() -> bool:
+    # A run with foreign metadata counts as one without faults, because it must end the same.
+    return DIRECTORY_VARIABLE in os.environ and current_fault() in ("", foreign_metadata.FAULT)
+
+
+def stable_names(
+    identities: Iterable[tuple[str, str, str]], calls: Iterable[Call]
+) -> dict[str, str]:
+    """Return what replaces each generated name or ID, in the order of replacement.
+
+    For example, the workload's second pod is `Pod-2` in every run.
+    """
+    names = {}
+    for call in calls:
+        if id := next(created_ids(call), None):
+            names[id] = f"id-of-{subject(call)}"
+    counts = Counter[str]()
+    for kind, name, uid in identities:
+        counts[kind] += 1
+        names[name] = f"{kind}-{counts[kind]}"
+        names[uid] = f"uid-of-{names[name]}"
+    return names
+
+
+def comparable(facts: Iterable[str], names: Mapping[str, str], environment: str) -> Iterator[str]:
+    """Yield the facts with stable names. Of the remaining IDs, only their number is a fact."""
+    text = "\n".join(fact for fact in facts if foreign_metadata.KEY_PREFIX not in fact)
+    for generated, stable in names.items():
+        text = text.replace(generated, stable)
+    variants = Counter(without_ids(fact, environment) for fact in set(text.splitlines()))
+    for fact, count in sorted(variants.items()):
+        yield fact
+        if count > 1:
+            yield f"{count} different IDs in {fact}"
 
 
 def flatten(path: str, value: object) -> Iterator[str]:
@@ -103,6 +145,6 @@ def _notes() -> Path:
     return Path(os.environ["MOCKDRIVER_RUN_DIRECTORY"], "facts.txt")
 
 
-def _note(run: CurrentRun, facts: Iterable[str]) -> None:
+def _note(facts: Iterable[str]) -> None:
     with _notes().open("a", encoding="utf-8") as file:
-        file.writelines(f"{without_ids(fact, run.namespace)}\n" for fact in facts)
+        file.writelines(f"{fact}\n" for fact in facts)

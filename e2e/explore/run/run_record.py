@@ -33,6 +33,8 @@ class RunRecord:
     """When the run started, in the format of an Event's timestamp."""
     created: list[tuple[str, str]] = field(default_factory=list)
     """The kind and name of each object that the workload created and still wants, oldest first."""
+    identities: list[tuple[str, str, str]] = field(default_factory=list)
+    """The kind, name and UID of each object that the workload has ever created, oldest first."""
     has_acted: bool = False
     is_cancelled: bool = False
     """Whether an action deleted the workload, which must then stop."""

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from cluster.control_plane import CONTROLLER_MANAGER
 from cluster.users import KUBELET, SIDECAR_RULES
-from e2e.explore.families.catalog import FAMILIES
+from e2e.explore.families.catalog import ERRORS, FAMILIES
 from e2e.explore.families.family import Family
 from e2e.explore.workloads.definition import Workload
 from mockdriver.explore import selection
@@ -42,7 +42,7 @@ def _error(workload: Workload, family: Family, options: Sequence[str]) -> str | 
         injections = catalog.injections(given.only)
     except ValueError as error:
         return str(error)
-    component_kinds = set(family.custom_kinds(workload)) - set(workload.custom_kinds)
+    component_kinds = set(family.custom_kinds(workload)) - set(ERRORS.custom_kinds(workload))
     for target, _position, kind in injections:
         if kind.name in component_kinds and not _TARGET.fullmatch(target):
             return (

@@ -31,7 +31,7 @@ from cluster.objects.volumes import is_retained
 from cluster.users import NODE_INFO_SIDECAR
 from cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.families import api_faults, startup_faults
-from e2e.explore.run import api_proxy, components, evidence, facts
+from e2e.explore.run import api_proxy, attempts, components, evidence, facts, foreign_metadata
 from e2e.explore.run.current_run import CurrentRun, current_run, has_registered
 from e2e.explore.run.patience import slowdown
 from e2e.explore.run.run_record import has_bare_nodes, report_problem, run_record, sidecar_names
@@ -45,11 +45,14 @@ _RETRY_SECONDS = 3.0
 def settle(run: CurrentRun) -> None:
     """Wait for the run's cleanup, report its problems, and save its evidence."""
     evidence.save_versions()
-    requests = Counter(api_faults.end(run))
+    during_fault = api_faults.end(run)
     startup_faults.end(run)
     is_clean = _wait_for_cleanup(run)
     time.sleep(sidecar_checks.DETECTOR_SECONDS)
-    requests.update(api_proxy.observed()["requests"])
+    afterward = api_proxy.observed()
+    requests = Counter(during_fault["requests"]) + Counter(afterward["requests"])
+    attempts.record(run, requests + Counter(during_fault["errors"]) + Counter(afterward["errors"]))
+    foreign_metadata.report_losses(during_fault["losses"] | afterward["losses"])
     is_spinning = _report_spinning(run, requests)
     for subject, description in dict(retries.changed_retries(run.calls())).items():
         report_problem(f"mismatch/{subject}", description)

@@ -37,6 +37,7 @@ def attach(objects: Objects) -> None:
     node_actions=["detach-disks"],
     max_calls=1,
     program_flags=_RECONCILE_FLAGS,
+    checks_optional_fields=True,
 )
 def reconcile(objects: Objects) -> None:
     """Attach a volume with an attacher that compares it with several pages of ListVolumes."""

@@ -104,6 +104,8 @@ class Workload(NamedTuple):
 
     The pinned version fails that check at every deletion. Its restart would hide other bugs.
     """
+    checks_optional_fields: bool = False
+    """Whether --component also runs it with responses that omit their optional fields."""
     has_resident_volume: bool = False
     """Whether the node has an attached CSI volume in all runs, which must not lower its limit."""
 

@@ -296,7 +296,8 @@ class Objects(ExitStack):
             if record.is_cancelled or record.has_lost_sources:
                 raise Cancelled
             self.callback(self.delete, kind, name)
-            self.api.create(manifest, self.namespace)
+            created = self.api.create(manifest, self.namespace)
+            record.identities.append((kind.name, name, created["metadata"]["uid"]))
             record.created.append((kind.name, name))
         return name
 

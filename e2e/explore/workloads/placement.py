@@ -65,6 +65,7 @@ def topology_of(objects: Objects, node: int) -> dict[str, str]:
     program_flags={PROVISIONER: CAPACITY_FLAGS},
     families=[ERRORS, API, STARTUP],
     gates={PROVISIONER: [STARTUP]},
+    checks_optional_fields=True,
 )
 def capacity(objects: Objects) -> None:
     topology.steps(objects)

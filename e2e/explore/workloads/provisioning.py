@@ -40,6 +40,7 @@ def provision(objects: Objects) -> None:
     rpcs=["CreateVolume", "DeleteVolume"],
     is_default=True,
     gates={PROVISIONER: [ERRORS, ACTIONS, API]},
+    checks_optional_fields=True,
 )
 def clone(objects: Objects) -> None:
     objects.bound_claim(dataSource={"kind": CLAIM.name, "name": objects.bound_claim()})
@@ -50,6 +51,7 @@ def clone(objects: Objects) -> None:
     sidecars=[SNAPSHOTTER],
     is_default=True,
     gates={PROVISIONER: [ERRORS, ACTIONS, API], SNAPSHOTTER: [ACTIONS]},
+    checks_optional_fields=True,
 )
 def restore(objects: Objects) -> None:
     objects.bound_claim(dataSource=snapshot_source(objects.ready_snapshot(objects.bound_claim())))

@@ -124,7 +124,7 @@ def secrets(objects: Objects) -> None:
     use_volume(objects)
 
 
-@sidecar_workload({SNAPSHOTTER: NO_FAULTS})
+@sidecar_workload({SNAPSHOTTER: NO_FAULTS}, checks_optional_fields=True)
 def slow_snapshots(objects: Objects) -> None:
     """Take snapshots that the sidecar must poll, with Secrets."""
     objects.enter_context(cloud_changes.slow_snapshots(objects.run.control))
@@ -204,7 +204,7 @@ def no_attach(objects: Objects) -> None:
     use_volume(objects)
 
 
-@sidecar_workload(EVERY_SIDECAR, adapts=True)
+@sidecar_workload(EVERY_SIDECAR, adapts=True, checks_optional_fields=True)
 def restart(objects: Objects) -> None:
     """Restart the sidecars, as in an upgrade, so that they find finished work at startup."""
     use_volume(objects)

@@ -56,7 +56,7 @@ def static_volume(objects: Objects) -> None:
     use_volume(objects, volumeName=name)
 
 
-@sidecar_workload({SNAPSHOTTER: [API], PROVISIONER: NO_FAULTS})
+@sidecar_workload({SNAPSHOTTER: [API], PROVISIONER: NO_FAULTS}, checks_optional_fields=True)
 def static_snapshot(objects: Objects) -> None:
     """Import a snapshot, and restore it."""
     use_secrets(objects)
@@ -65,7 +65,7 @@ def static_snapshot(objects: Objects) -> None:
     objects.bound_claim(dataSource=snapshot_source(name))
 
 
-@sidecar_workload({SNAPSHOTTER: NO_FAULTS})
+@sidecar_workload({SNAPSHOTTER: NO_FAULTS}, checks_optional_fields=True)
 def static_group(objects: Objects) -> None:
     use_secrets(objects)
     disk = objects.volume_of(objects.bound_claim())["spec"]["csi"]["volumeHandle"]

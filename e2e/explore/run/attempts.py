@@ -1,0 +1,42 @@
+"""Count a run's repeated and rejected requests, so that two builds can be compared under faults."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+
+from e2e.explore.run import components
+from e2e.explore.run.current_run import CurrentRun
+from e2e.explore.run.facts import without_ids
+from e2e.explore.run.run_record import current_fault, faulted_components
+from mockdriver.explore.call_identity import target
+from mockdriver.explore.kinds import run_name
+
+FILE_VARIABLE = "MOCKDRIVER_E2E_ATTEMPTS"
+"""Names a file that gets a line for each run. Without it, nothing is recorded."""
+
+
+def record(run: CurrentRun, api_requests: Mapping[str, int]) -> None:
+    """Save how often the tested sidecars sent each kind of request for one object, at most.
+
+    `api_requests` has the API proxy's counts, of both requests and errors.
+    """
+    if FILE_VARIABLE not in os.environ:
+        return
+    calls = Counter(map(target, run.calls())).items()
+    counts = [(f"{components.callers(rpc)[0]} {rpc}", count) for (rpc, *_), count in calls]
+    highest = Counter[str]()
+    for request, count in [*counts, *api_requests.items()]:
+        if request.partition(" ")[0] in faulted_components():
+            highest |= Counter({without_ids(request, run.namespace): count})
+    with Path(os.environ[FILE_VARIABLE]).open("a", encoding="utf-8") as file:
+        file.write(json.dumps([current_fault() or run_name(None), highest]) + "\n")
+
+
+def read(file: Path) -> list[tuple[str, Counter[str]]]:
+    """Return the fault and the counts of each run."""
+    lines = file.read_text("utf-8").splitlines() if file.exists() else []
+    return [(fault, Counter(counts)) for fault, counts in map(json.loads, lines)]
