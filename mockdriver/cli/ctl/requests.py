@@ -151,12 +151,24 @@ def _set_field(data: Data, field: FieldDescriptor, text: str) -> None:
     elif name not in data and as_count(field, text) is not None:
         data[name] = text
     elif is_map(field):
-        data.setdefault(name, {}).update(_json_object(text))
+        data.setdefault(name, {}).update(_map_entries(field, text))
     elif is_repeated(field):
         values = _json(text) if text.startswith("[") else [_parse_value(field, text)]
         data.setdefault(name, []).extend(values)
     else:
         data[name] = _parse_value(field, text)
+
+
+def _map_entries(field: FieldDescriptor, text: str) -> Data:
+    """Parse a map from JSON, in which an integer or a boolean needs no quotes."""
+    entries = _json_object(text)
+    for key, value in entries.items():
+        # The values of `reply` are JSON text, so they can have any type.
+        if isinstance(value, int) or (field.name == "reply" and not isinstance(value, str)):
+            entries[key] = _parse_value(
+                field.message_type.fields_by_name["value"], json.dumps(value)
+            )
+    return entries
 
 
 def _parse_value(field: FieldDescriptor, text: str) -> Any:

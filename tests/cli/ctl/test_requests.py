@@ -74,6 +74,17 @@ def test_every_request_can_be_built_from_arguments(name: str) -> None:
             },
         ),
         (
+            """fail Probe 'reply={"a":null,"b":3,"c":"3","e":[]}' 'request={"f":3,"g":true}'""",
+            "CreateFault",
+            {
+                "fault": {
+                    "rpc": "Probe",
+                    "request": {"f": "3", "g": "true"},
+                    "reply": {"a": "null", "b": "3", "c": "3", "e": "[]"},
+                }
+            },
+        ),
+        (
             "fail attach error=Throttled before=f",
             "CreateFault",
             {"fault": {"cloud_api": "attach", "error": "Throttled"}, "before": "f"},
