@@ -58,6 +58,11 @@ def test_an_unquoted_comparison_is_explained():
             loads(fault + request)
 
 
+def test_an_unquoted_path_with_a_wildcard_is_explained():
+    with pytest.raises(ScenarioErrors, match="quote a field path"):
+        loads("faults: [{rpc: ListVolumes, reply: {entries[*].status: null}}]")
+
+
 def test_a_wrapped_integer_in_a_response_can_be_compared():
     driver = ScenarioDriver(capacity_gib=5)
     driver.call("GetCapacity")

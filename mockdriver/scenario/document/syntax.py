@@ -89,7 +89,9 @@ def _explain(error: Exception, text: str, file: str) -> ScenarioErrors:
                 return fatal_error(file, placeholder_error(match[0]), position)
         problem = f"invalid YAML: {printable(str(error.problem))}"
         is_at_comparison = line[mark.column :].startswith(">")
-        if is_at_comparison or re.search("alias|block scalar", error.context or ""):
+        if line[: mark.column + 1].endswith("[*]"):
+            problem += '; quote a field path that contains "[*]"'
+        elif is_at_comparison or re.search("alias|block scalar", error.context or ""):
             problem += '; quote values that start with "*" or ">"'
         return fatal_error(file, problem, (mark.line + 1, mark.column + 1))
     if match := yaml.reader.Reader.NON_PRINTABLE.search(text):
