@@ -339,7 +339,7 @@ def test_sidecar_lists_again_after_a_missed_deletion(explore, environment):
     assert "injected fault" in environment.sidecars[-1].process.log.read_text()
 
 
-def test_attacher_keeps_foreign_metadata_only_if_it_has_seen_it(explore):
+def test_attacher_keeps_foreign_metadata_only_if_it_has_seen_it(explore, tmp_path):
     seen, late = "objects:1:foreign-metadata", "csi-attacher:1:late-metadata"
 
     _, report = explore("attach", "--kind=foreign-metadata", "--kind=late-metadata", "-ojson")
@@ -347,6 +347,8 @@ def test_attacher_keeps_foreign_metadata_only_if_it_has_seen_it(explore):
     assert outcomes(report) == {"without faults": "passed", seen: "passed", late: "finding"}
     (finding,) = json.loads(report)["findings"]
     assert subjects(finding) == ["lost-metadata/csi-attacher/VolumeAttachment/finalizer"]
+    log = tmp_path / late.replace(":", "-") / "evidence" / "api-proxy.log"
+    assert "Finalizers:[other-controller.example.com/" in log.read_text()
 
 
 def test_provisioner_survives_responses_without_optional_fields(explore, environment):

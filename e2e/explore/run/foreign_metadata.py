@@ -29,5 +29,6 @@ def report_losses(losses: Mapping[str, str]) -> None:
     for subject, request in losses.items():
         field = subject.rpartition("/")[2]
         report_problem(
-            f"lost-metadata/{subject}", f"{request} removed another controller's {field}"
+            f"lost-metadata/{subject}",
+            f"{request} removed another controller's {field}; see api-proxy.log",
         )

@@ -50,7 +50,7 @@ def settle(run: CurrentRun) -> None:
     is_clean = _wait_for_cleanup(run)
     time.sleep(sidecar_checks.DETECTOR_SECONDS)
     afterward = api_proxy.observed()
-    requests = Counter(during_fault["requests"]) + Counter(afterward["requests"])
+    requests = Counter[str](during_fault["requests"]) + Counter(afterward["requests"])
     attempts.record(run, requests + Counter(during_fault["errors"]) + Counter(afterward["errors"]))
     foreign_metadata.report_losses(during_fault["losses"] | afterward["losses"])
     is_spinning = _report_spinning(run, requests)

@@ -108,6 +108,7 @@ func (c *otherController) change(r *http.Request, component string, parsed reque
 	}
 	if after != nil {
 		for _, field := range lostFields(before.Metadata, after.Metadata) {
+			log.Printf("%s removed a foreign %s\nbefore: %+v\nafter:  %+v", component, field, before.Metadata, after.Metadata)
 			c.runs.lose(path.Join(component, before.Kind, field), r.Method+" "+r.URL.Path)
 		}
 	} else if state := c.objects[before.Metadata.UID]; state != nil {
