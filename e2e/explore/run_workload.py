@@ -49,6 +49,8 @@ def main() -> None:
         with current_run(options.namespace) as run:
             _run(options.name, run)
     except WaitTimeout as error:
+        with run_record() as record:
+            record.has_given_up = True
         sys.exit(str(error))
     except Exception as error:
         # Otherwise, a run that tested nothing would count as one that failed cleanly.

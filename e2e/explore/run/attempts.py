@@ -11,7 +11,7 @@ from pathlib import Path
 from e2e.explore.run import components
 from e2e.explore.run.current_run import CurrentRun
 from e2e.explore.run.facts import without_ids
-from e2e.explore.run.run_record import current_fault, faulted_components
+from e2e.explore.run.run_record import current_fault, faulted_components, run_record
 from mockdriver.explore.call_identity import target
 from mockdriver.explore.kinds import run_name
 
@@ -19,17 +19,19 @@ FILE_VARIABLE = "MOCKDRIVER_E2E_ATTEMPTS"
 """Names a file that gets a line for each run. Without it, nothing is recorded."""
 
 
-def record(run: CurrentRun, api_requests: Mapping[str, int]) -> None:
-    """Save how often the tested sidecars sent each kind of request for one object, at most.
-
-    `api_requests` has the API proxy's counts, of both requests and errors.
-    """
+def record(run: CurrentRun, api_requests: Mapping[str, int], api_errors: Mapping[str, int]) -> None:
+    """Save the tested sidecars' highest count of each request and API error for one object."""
     if FILE_VARIABLE not in os.environ:
         return
-    calls = Counter(map(target, run.calls())).items()
-    counts = [(f"{components.callers(rpc)[0]} {rpc}", count) for (rpc, *_), count in calls]
+    counts = list(api_errors.items())
+    with run_record() as state:
+        # The retries of a step that cannot finish show only how long the workload waited.
+        if not state.has_given_up:
+            calls = Counter(map(target, run.calls())).items()
+            counts += [(f"{components.callers(rpc)[0]} {rpc}", count) for (rpc, *_), count in calls]
+            counts += api_requests.items()
     highest = Counter[str]()
-    for request, count in [*counts, *api_requests.items()]:
+    for request, count in counts:
         if request.partition(" ")[0] in faulted_components():
             highest |= Counter({without_ids(request, run.namespace): count})
     with Path(os.environ[FILE_VARIABLE]).open("a", encoding="utf-8") as file:

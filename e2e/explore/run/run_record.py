@@ -36,6 +36,8 @@ class RunRecord:
     identities: list[tuple[str, str, str]] = field(default_factory=list)
     """The kind, name and UID of each object that the workload has ever created, oldest first."""
     has_acted: bool = False
+    has_given_up: bool = False
+    """Whether the workload stopped waiting for a step."""
     is_cancelled: bool = False
     """Whether an action deleted the workload, which must then stop."""
     has_lost_sources: bool = False

@@ -51,7 +51,7 @@ def settle(run: CurrentRun) -> None:
     time.sleep(sidecar_checks.DETECTOR_SECONDS)
     afterward = api_proxy.observed()
     requests = Counter[str](during_fault["requests"]) + Counter(afterward["requests"])
-    attempts.record(run, requests + Counter(during_fault["errors"]) + Counter(afterward["errors"]))
+    attempts.record(run, requests, Counter(during_fault["errors"]) + Counter(afterward["errors"]))
     foreign_metadata.report_losses(during_fault["losses"] | afterward["losses"])
     is_spinning = _report_spinning(run, requests)
     for subject, description in dict(retries.changed_retries(run.calls())).items():
