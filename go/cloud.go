@@ -119,7 +119,7 @@ func (driver *Driver) RemoveNetworkInterfaces(t testing.TB, instance string, cou
 
 func (driver *Driver) changeNetworkInterfaces(t testing.TB, method, instance string, count int) {
 	t.Helper()
-	if count < 1 { // Release 0.5.0 would treat 0 as 1.
+	if count < 1 {
 		t.Fatalf("invalid count %d; expected 1 or more", count)
 	}
 	driver.control(t, method, Fields{"instance": instance, "count": count})

@@ -10,7 +10,7 @@ import (
 )
 
 // minimumVersion is the oldest program that has every RPC and field that this module uses.
-const minimumVersion = "0.5.0"
+const minimumVersion = "0.6.0"
 
 var versionPattern = regexp.MustCompile(`^(?:mockdriver )?((\d+)\.(\d+)\.(\d+)\S*)`)
 

@@ -21,7 +21,7 @@ func TestOlderProgramIsReportedWithTheRequiredVersion(t *testing.T) {
 
 			failed := record(t, func(t testing.TB) { mockdriver.Reuse(t) })
 
-			failed.expectFailure("needs mockdriver 0.5.0 or newer", program, "is version 0.3.0")
+			failed.expectFailure("needs mockdriver 0.6.0 or newer", program, "is version 0.3.0")
 		})
 	}
 }
