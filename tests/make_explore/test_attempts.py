@@ -3,12 +3,14 @@
 import itertools
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.gate.judge import Judge
 from e2e.explore.run import attempts
+from e2e.explore.run.run_record import COMPONENTS_VARIABLE, run_record
 from e2e.explore.supervisor.session import Job
 from e2e.explore.workloads.catalog import WORKLOADS
 
@@ -72,3 +74,23 @@ def test_equal_builds_need_few_reruns(tmp_path, counts, reruns):
 
     assert differences(own, pinned, tmp_path, jobs=10) == []
     assert own.jobs + pinned.jobs == 10 + reruns
+
+
+@pytest.mark.parametrize("has_given_up", [False, True])
+def test_run_saves_the_highest_count_for_one_object(tmp_path, monkeypatch, has_given_up):
+    monkeypatch.setenv(attempts.FILE_VARIABLE, str(tmp_path / "attempts"))
+    monkeypatch.setenv(COMPONENTS_VARIABLE, "csi-attacher")
+    monkeypatch.setenv("MOCKDRIVER_RUN_DIRECTORY", str(tmp_path))
+    monkeypatch.setenv("MOCKDRIVER_RUN_FAULT", FAULT)
+    with run_record() as record:
+        record.has_given_up = has_given_up
+    rpc = "ControllerPublishVolume"
+    calls = [SimpleNamespace(rpc=rpc, request={"volume_id": id}, node_id="") for id in "aab"]
+    requests = {f"{WRITE}/pvc-11111111": 5, f"{WRITE}/w-22222222": 3, "csi-resizer PATCH /pv": 9}
+
+    attempts.record(
+        SimpleNamespace(calls=lambda: calls, namespace="mock-1"), requests, {INVALID: 4}
+    )
+
+    retries = {} if has_given_up else {f"{WRITE}/NAME": 5, f"csi-attacher {rpc}": 2}
+    assert attempts.read(tmp_path / "attempts") == [(FAULT, {INVALID: 4, **retries})]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
@@ -17,6 +18,9 @@ from mockdriver.explore.kinds import run_name
 
 FILE_VARIABLE = "MOCKDRIVER_E2E_ATTEMPTS"
 """Names a file that gets a line for each run. Without it, nothing is recorded."""
+
+_GENERATED_NAME = re.compile(r"[\w-]+-ID\b")
+"""The prefixes of names vary by workload, but one rerun of the pinned build must serve for all."""
 
 
 def record(run: CurrentRun, api_requests: Mapping[str, int], api_errors: Mapping[str, int]) -> None:
@@ -33,7 +37,8 @@ def record(run: CurrentRun, api_requests: Mapping[str, int], api_errors: Mapping
     highest = Counter[str]()
     for request, count in counts:
         if request.partition(" ")[0] in faulted_components():
-            highest |= Counter({without_ids(request, run.namespace): count})
+            general = _GENERATED_NAME.sub("NAME", without_ids(request, run.namespace))
+            highest[general] = max(highest[general], count)
     with Path(os.environ[FILE_VARIABLE]).open("a", encoding="utf-8") as file:
         file.write(json.dumps([current_fault() or run_name(None), highest]) + "\n")
 
