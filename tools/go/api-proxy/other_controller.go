@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -46,7 +47,7 @@ type tracked struct {
 // hidesEvent returns whether a watch event is older than the metadata, which it adds if necessary.
 func (c *otherController) hidesEvent(event []byte) bool {
 	var parsed objectEvent
-	if !c.runs.hasFault(foreignMetadata) || json.Unmarshal(event, &parsed) != nil {
+	if c.runs.currentFault() != foreignMetadata || json.Unmarshal(event, &parsed) != nil {
 		return false
 	}
 	if parsed.Type == "DELETED" || !volumeObjects.MatchString(parsed.Object.path()) {
@@ -64,7 +65,9 @@ func (c *otherController) hidesEvent(event []byte) bool {
 
 // write sends a sidecar's write, and applies the run's fault if it is one of this controller's.
 func (c *otherController) write(r *http.Request, component string, parsed request, canConflict bool) (*http.Response, error) {
-	isEarly, isLate := c.runs.hasFault(foreignMetadata), c.runs.hasFault(component+lateMetadata)
+	fault := c.runs.currentFault()
+	// The writes of all sidecars are compared, or one could be blamed for another's concurrent write.
+	isEarly, isLate := fault == foreignMetadata, strings.HasSuffix(fault, lateMetadata)
 	if volumeObjects.MatchString(parsed.object) {
 		switch {
 		case parsed.verb == "create" && isEarly:
@@ -96,7 +99,7 @@ func (c *otherController) change(r *http.Request, component string, parsed reque
 	defer c.mutex.Unlock()
 	kind := fmt.Sprintln(parsed.verb, parsed.resource, canConflict)
 	before, _ := c.api.object(http.MethodGet, parsed.object, nil)
-	if before != nil && c.runs.hasFault(component+lateMetadata) {
+	if before != nil && c.runs.currentFault() == component+lateMetadata {
 		state := c.objects[before.Metadata.UID]
 		if state == nil || (state.additions < maxLateAdditions && !state.rejected[kind]) {
 			before = c.addMetadata(parsed.object)

@@ -82,3 +82,13 @@ func TestEventsBeforeTheForeignMetadataAreHidden(t *testing.T) {
 		t.Error("only the first version must be hidden")
 	}
 }
+
+func TestLossIsBlamedOnTheSidecarThatWrote(t *testing.T) {
+	p := proxyFor(t, volumeServer())
+	p.runs.start("csi-resizer" + lateMetadata)
+	p.other.addMetadata(strings.TrimPrefix(volumePath, "/csi-attacher"))
+	sendWrite(p, http.MethodPatch, `{"labels":null}`)
+	if got := p.runs.current().Losses; got["csi-attacher/PersistentVolume/label"] == "" {
+		t.Errorf("lost %v", got)
+	}
+}

@@ -71,10 +71,10 @@ func (r *runs) lose(subject, request string) {
 	r.observed.Losses[subject] = request
 }
 
-func (r *runs) hasFault(fault string) bool {
+func (r *runs) currentFault() string {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	return r.fault == fault
+	return r.fault
 }
 
 // offer counts a write or a deletion, and returns which of the kinds to inject into it, or "".
