@@ -233,3 +233,10 @@
     - reported lost-metadata/snapshot-controller/VolumeGroupSnapshotContent/finalizer
   intermittent: true
   reason: docs/kubernetes/upstream-bugs.md#snapshot-contents-can-lose-new-annotations-and-finalizers
+
+# The attach to the old node fails until the attacher sees the volume, which makes it uncertain.
+- workload: move
+  faults: [csi-attacher/watch/persistentvolumes:1:delayed-watch]
+  problems: [warning second-node at ControllerPublishVolume]
+  intermittent: true
+  reason: docs/kubernetes/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
