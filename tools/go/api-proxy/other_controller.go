@@ -47,7 +47,7 @@ type tracked struct {
 // hidesEvent returns whether a watch event is older than the metadata, which it adds if necessary.
 func (c *otherController) hidesEvent(event []byte) bool {
 	var parsed objectEvent
-	if c.runs.currentFault() != foreignMetadata || json.Unmarshal(event, &parsed) != nil {
+	if json.Unmarshal(event, &parsed) != nil {
 		return false
 	}
 	if parsed.Type == "DELETED" || !volumeObjects.MatchString(parsed.Object.path()) {

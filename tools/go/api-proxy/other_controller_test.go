@@ -76,11 +76,18 @@ func TestLateMetadataLetsTheRetryOfAConflictSucceed(t *testing.T) {
 
 func TestEventsBeforeTheForeignMetadataAreHidden(t *testing.T) {
 	const event = `{"type":"MODIFIED","object":{"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"mock-1","uid":"u","resourceVersion":"%d"}}}`
-	p := proxyFor(t, volumeServer())
+	first, second := fmt.Sprintf(event+"\n", 1), fmt.Sprintf(event+"\n", 2)
+	volume := volumeServer()
+	p := proxyFor(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(watchPath, r.RequestURI) {
+			must(fmt.Fprint(w, first+second))
+		} else {
+			volume(w, r)
+		}
+	})
+	expectBody(t, p, watchPath, first+second)
 	p.runs.start(foreignMetadata)
-	if !p.other.hidesEvent(fmt.Appendf(nil, event, 1)) || p.other.hidesEvent(fmt.Appendf(nil, event, 2)) {
-		t.Error("only the first version must be hidden")
-	}
+	expectBody(t, p, watchPath, second)
 }
 
 func TestLossIsBlamedOnTheSidecarThatWrote(t *testing.T) {

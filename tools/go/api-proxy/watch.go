@@ -50,7 +50,10 @@ func (p *proxy) readEvents(source *bufio.Reader, component, target string, event
 		if err != nil {
 			return err
 		}
-		if p.scope.hides(component, line) || (p.scope.owns(line) && p.other.hidesEvent(line)) {
+		if p.scope.hides(component, line) {
+			continue
+		}
+		if p.runs.currentFault() == foreignMetadata && p.scope.owns(line) && p.other.hidesEvent(line) {
 			continue
 		}
 		var header struct{ Type string }
