@@ -18,6 +18,7 @@ from csi_spec import csi_pb2
 from e2e.explore.run.current_run import CurrentRun
 from e2e.explore.run.run_record import current_fault, report_fault_reached
 from mockdriver.client.encoding import fault_message
+from mockdriver.descriptors import is_repeated
 from mockdriver.explore.kinds import installed
 from mockdriver.explore.rpcs import RPCS
 
@@ -70,7 +71,7 @@ def _paths(message: Descriptor, optional: set[str]) -> Iterator[str]:
         if field.full_name in optional:
             yield field.name
         elif field.message_type is not None:
-            parent = f"{field.name}[*]" if field.is_repeated else field.name
+            parent = f"{field.name}[*]" if is_repeated(field) else field.name
             yield from (f"{parent}.{path}" for path in _paths(field.message_type, optional))
 
 
