@@ -240,3 +240,9 @@
   problems: [warning second-node at ControllerPublishVolume]
   intermittent: true
   reason: docs/kubernetes/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
+
+- workload: topology
+  faults: [csi-provisioner/watch/volumeattachments:1:delayed-watch]
+  problems: [warning delete-in-use at DeleteVolume]
+  intermittent: true
+  reason: docs/kubernetes/upstream-bugs.md#csi-provisioner-can-try-to-delete-an-attached-volume
