@@ -9,7 +9,7 @@ import pytest
 
 from cluster.objects.events import event_lines
 from e2e.explore.families.catalog import ERRORS
-from e2e.explore.gate.comparison import differences
+from e2e.explore.gate.comparison import differences, read_runs
 from e2e.explore.gate.gate import exit_code, report_lines, verdict_lines
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.run import facts
@@ -102,6 +102,36 @@ def test_fact_that_depends_on_timing_is_no_difference(fact, own, pinned, signs):
     runs = ([{fact}] * count + [set()] * (6 - count) for count in (own, pinned))
 
     assert differences(*runs) == [f"{sign} {fact}" for sign in signs]
+
+
+def recording_build(run_facts):
+    """Return a build whose successive runs each have one of these facts, over and over."""
+    runs = enumerate(itertools.cycle(run_facts))
+
+    def run(job):
+        # The first job has the run without faults, and that with foreign metadata.
+        count = int(dict(option.split("=", 1) for option in job.options).get("--repeat", 2))
+        for number, fact in itertools.islice(runs, count):
+            Path(job.variables[facts.DIRECTORY_VARIABLE], f"{number}.txt").write_text(fact)
+        return build([])(job)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("own", "pinned", "runs", "expected"),
+    [
+        pytest.param("a", "a", [2, 1], [], id="equal builds"),
+        pytest.param("a", "ba", [2, 3], [], id="a race of the pinned build"),
+        pytest.param("aab", "b", [6, 6], [], id="a race of the user's build"),
+        pytest.param("a", "b", [6, 6], ["+ a", "- b"], id="a change"),
+    ],
+)
+def test_comparison_continues_only_while_a_difference_remains(job, own, pinned, runs, expected):
+    judge = Judge(recording_build(own), recording_build(pinned), compares=True, excuses=True)
+
+    assert judge.without_faults(job, ["foreign-metadata"]).differences == expected
+    assert [len(read_runs(job.directory / name)) for name in ("facts", "pinned-facts")] == runs
 
 
 def test_facts_keep_sizes_but_not_ids_or_times():

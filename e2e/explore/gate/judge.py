@@ -22,8 +22,10 @@ from e2e.explore.supervisor.session import Job
 _OWN_RERUNS = 2
 _PINNED_RERUNS = (2, 6)
 """A run with a problem is slow, so the second batch runs only if the first has shown none."""
-_COMPARED_RUNS = (2, 4)
-"""The second batch runs only if the first has shown a difference."""
+_PINNED_COMPARISONS = (1, 2, 3)
+"""More pinned runs can only rule out a difference, so a batch runs only while one remains."""
+_OWN_COMPARISONS = 4
+"""The runs that confirm a difference, in addition to the user's first two."""
 
 _CRASHES = ("reported exited/", "reported mutated-cache/", "reported data-race/")
 """A slow machine does not explain these problems, so they need not recur."""
@@ -59,16 +61,14 @@ class Judge:
 
     def without_faults(self, job: Job, general_kinds: list[str]) -> Verdict:
         """Compare the builds' facts. The run with foreign metadata is the user's second one."""
-        first, second = _COMPARED_RUNS
         own, pinned = job.directory / "facts", job.directory / "pinned-facts"
         selected = jobs.variant(job, "", "--rpc=*", *(f"--kind={kind}" for kind in general_kinds))
         verdict = self._judge(job, _recording(selected, own))
         if verdict.error or not self._compares:
             return verdict
         batches = [
-            (self._pinned, pinned, first),
-            (self._pinned, pinned, second),
-            (self._own, own, second),
+            *((self._pinned, pinned, count) for count in _PINNED_COMPARISONS),
+            (self._own, own, _OWN_COMPARISONS),
         ]
         for number, (build, directory, count) in enumerate(batches, start=1):
             batch = _recording(
