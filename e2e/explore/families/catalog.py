@@ -12,6 +12,6 @@ ERRORS = Errors()
 
 FAMILIES = {
     family.name: family
-    for family in (Actions(), ApiFaults(), ControllerFaults(), ERRORS, StartupFaults())
+    for family in (ApiFaults(), Actions(), ControllerFaults(), ERRORS, StartupFaults())
 }
 """The families by name. Those that take longest come first."""
