@@ -67,7 +67,7 @@ func setBody(response *http.Response, body []byte) {
 	response.Header.Del("Content-Length")
 }
 
-// path returns the URL path of an object whose kind has a regular plural.
+// path returns the URL path of an object whose kind has a plural in "s" or "ies".
 func (o *object) path() string {
 	root := "/apis/" + o.APIVersion
 	if o.APIVersion == "v1" {
@@ -76,7 +76,11 @@ func (o *object) path() string {
 	if o.Metadata.Namespace != "" {
 		root += "/namespaces/" + o.Metadata.Namespace
 	}
-	return path.Join(root, strings.ToLower(o.Kind)+"s", o.Metadata.Name)
+	resource := strings.ToLower(o.Kind) + "s"
+	if stem, found := strings.CutSuffix(resource, "ys"); found {
+		resource = stem + "ies"
+	}
+	return path.Join(root, resource, o.Metadata.Name)
 }
 
 // foreignAdditions returns a patch that adds a new finalizer, label and annotation.

@@ -23,7 +23,7 @@ const (
 	maxLateAdditions = 12
 )
 
-var volumeObjects = regexp.MustCompile(`/(persistentvolume(claim)?s|volumeattachments|volume(group)?snapshot(content)?s)(/|$)`)
+var volumeObjects = regexp.MustCompile(`/(persistentvolume(claim)?s|volumeattachments|volume(group)?snapshot(content)?s|csistoragecapacities)(/|$)`)
 
 // otherController puts its own finalizer, label and annotation on objects, as a backup tool would,
 // and notices when a sidecar's write removes them.

@@ -99,3 +99,16 @@ func TestLossIsBlamedOnTheSidecarThatWrote(t *testing.T) {
 		t.Errorf("lost %v", got)
 	}
 }
+
+func TestEachKindOfStorageObjectGetsForeignMetadata(t *testing.T) {
+	for want, each := range map[string]object{
+		"/api/v1/persistentvolumes/a":                                     {"v1", "PersistentVolume", metadata{Name: "a"}, nil},
+		"/apis/storage.k8s.io/v1/volumeattachments/a":                     {"storage.k8s.io/v1", "VolumeAttachment", metadata{Name: "a"}, nil},
+		"/apis/storage.k8s.io/v1/namespaces/n/csistoragecapacities/a":     {"storage.k8s.io/v1", "CSIStorageCapacity", metadata{Name: "a", Namespace: "n"}, nil},
+		"/apis/snapshot.storage.k8s.io/v1/namespaces/n/volumesnapshots/a": {"snapshot.storage.k8s.io/v1", "VolumeSnapshot", metadata{Name: "a", Namespace: "n"}, nil},
+	} {
+		if got := each.path(); got != want || !volumeObjects.MatchString(got) {
+			t.Errorf("%s: the path is %s, and matches: %t", each.Kind, got, volumeObjects.MatchString(got))
+		}
+	}
+}
