@@ -193,7 +193,7 @@ class TooManyFreeSlots(CloudError):
     limit: int
     text = (
         "instance {instance} cannot be filled, because it has no limit or more than {limit} free "
-        "slots; give it a type with fewer slots"
+        "slots; give it a type with at most {limit} slots"
     )
 
 

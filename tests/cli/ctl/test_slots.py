@@ -54,4 +54,6 @@ def test_fill_uses_each_free_slot_once(ctl):
 
 
 def test_fill_refuses_an_instance_without_a_limit(ctl):
-    assert "it has no limit" in ctl("fill i-unlimited", exit_code=1).stderr
+    error = ctl("fill i-unlimited", exit_code=1).stderr
+    assert "it has no limit" in error
+    assert "give it a type with at most 1000 slots" in error
