@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 import subprocess
-from pathlib import Path
 
-from tools.bootstrap import environment
-from tools.go_toolchain import go
+from tools.bootstrap import ROOT
+from tools.go_toolchain import go, go_environment
 
-_MODULE = Path(__file__).resolve().parents[2] / "go"
+_EXAMPLE = ROOT / "docs" / "fixtures" / "go"
+"""A module that imports the package. `make test-setup` downloads its dependencies."""
 _SECTION_START = re.compile(r"^(CONSTANTS|VARIABLES|FUNCTIONS)$|^(?=type (\w+))", re.MULTILINE)
 _INTRODUCTION = """\
 # Go API
@@ -21,9 +21,8 @@ This is the output of `go doc -all example.com/mockdriver`. Start with [Driver](
 
 def render() -> str:
     """Return the text of the page, with a heading for each type."""
-    # In module mode, `go doc` would download the dependencies, and `make test` runs offline.
-    variables = {**environment(), "GO111MODULE": "off", "GOTOOLCHAIN": "local"}
-    output = subprocess.check_output([go(), "doc", "-all"], cwd=_MODULE, env=variables, text=True)
+    command = [str(go()), "doc", "-all", "example.com/mockdriver"]
+    output = subprocess.check_output(command, cwd=_EXAMPLE, env=go_environment(), text=True)
     _package_clause, _, text = output.expandtabs(4).replace("\nTYPES\n", "").partition("\n")
     overview, *parts = _SECTION_START.split(text)
     sections = [
