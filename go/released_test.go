@@ -109,3 +109,11 @@ var (
 	_ func(*Driver, testing.TB, string, Fields, int, time.Duration) = (*Driver).WaitForCallsWithin
 	_ func(*testing.M, func(testing.TB)) int                        = RunTests
 )
+
+// The functions and methods that 0.6.0 added.
+var (
+	_ func(testing.TB, string) *Driver           = Connect
+	_ func(testing.TB, string) *Driver           = ConnectStrict
+	_ func(*Driver, testing.TB, string) []string = (*Driver).Fill
+	_ func(*Driver, testing.TB)                  = (*Driver).RemoveLeftovers
+)

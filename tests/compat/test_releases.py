@@ -22,6 +22,7 @@ from tests.agent.cluster import free_address
 from tests.compat.surface import call, differences, reflected_server, surface
 
 HERE = Path(__file__).parent
+RELEASES_WITH_AGENTS = ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3", "7b2d52ef"]
 
 
 def test_public_api_of_each_earlier_release_still_exists():
@@ -29,7 +30,7 @@ def test_public_api_of_each_earlier_release_still_exists():
 
     missing = [
         (release, section, line)
-        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3")
+        for release in ("fe80cd3", *RELEASES_WITH_AGENTS)
         for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
         for line in lines
         if line not in current[section]
@@ -56,7 +57,7 @@ def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
         assert changed_responses("fe80cd3", server.call) == []
 
 
-@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3"])
+@pytest.mark.parametrize("release", RELEASES_WITH_AGENTS)
 def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(release, tmp_path):
     state = shutil.copyfile(HERE / release / "state.db", tmp_path / "state.db")
     scenario, address = HERE / release / "state.yaml", free_address()
@@ -91,8 +92,8 @@ def test_published_volume_in_an_earlier_state_file_accepts_any_first_mode(tmp_pa
         assert new.tags["csi-access-mode"] == "SINGLE_NODE_MULTI_WRITER"
 
 
-# The scenarios of the releases up to 88af01d3 are the same as those of fbde1f3.
-@pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
+# After fbde1f3, a release's directory has only the stories that it added.
+@pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3", "7b2d52ef"])
 def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
 
@@ -101,7 +102,7 @@ def test_scenarios_of_earlier_releases_still_pass(release):
     assert result.exit_code == 0, result.output
 
 
-@pytest.mark.parametrize("release", ["9bbacc00", "88af01d3"])
+@pytest.mark.parametrize("release", ["9bbacc00", "88af01d3", "7b2d52ef"])
 def test_known_findings_of_earlier_releases_load_whole(release):
     file = HERE / release / "known-findings.yaml"
 
