@@ -82,7 +82,7 @@ def names_module(descriptors: FileDescriptorSet) -> str:
 KEYWORDS = {"Fault": "FaultFields", "CallFilter": "CallConditions"}
 """The messages whose fields the client accepts as keyword arguments, and their TypedDict names."""
 
-_NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted", "warnings"}
+_NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted", "warnings", "notices"}
 """Fields of those messages that are not keyword arguments.
 
 `rpc` and `cloud_api` are passed as a positional argument, and only the server sets the others.

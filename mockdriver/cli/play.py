@@ -16,7 +16,6 @@ from mockdriver.cli.options import junit_option
 from mockdriver.cli.output_files import open_junit, scenario_path
 from mockdriver.cli.shutdown import exit_immediately, handling_signals
 from mockdriver.client import ControlError
-from mockdriver.control import name_warnings
 from mockdriver.message_text import plural, printable
 from mockdriver.play import StepResult, records
 from mockdriver.play import play as play_story
@@ -80,7 +79,7 @@ def play(
     if keep_state and endpoint is None:
         raise click.UsageError("--keep-state requires --endpoint")
     # Each step's result includes its warnings. Keep the in-process server from logging them again.
-    logging.getLogger(name_warnings.__name__).addHandler(logging.NullHandler())
+    logging.getLogger("mockdriver.control").addHandler(logging.NullHandler())
     report = _Report(output, strict=strict)
     names = (name for argument in files for name in _files_in(argument)[0])
     inputs = [("a scenario", scenario_path(name)) for name in names] if junit_file else []
@@ -117,6 +116,10 @@ class _Report:
             prefix = "Error: " if result.verdict == "error" else ""
             click.echo(prefix + "\n".join(result.problems), err=True)
         else:
+            for text in dict.fromkeys(result.outcome.notices):
+                click.echo(
+                    printable(f"notice: {result.file}: {result.step.path}: {text}"), err=True
+                )
             self._passed += result.passed
             self._failed += not result.passed
             self.exit_code = max(self.exit_code, int(not result.passed))

@@ -19,7 +19,7 @@ from mockdriver.client.marks import Numbering, current_number
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.client.timeline import Timeline, missing_events
-from mockdriver.client.warning_reporter import WarningReporter, response_warnings
+from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
 
@@ -141,7 +141,7 @@ class ControlClient:
         self.warnings = WarningReporter(strict)
         """Reports warnings for convenience methods such as `calls` and `faults.add`.
 
-        The RPCs of `cloud` report their warnings as notices. Other RPCs only return them.
+        The RPCs of `cloud` report their warnings too. Other RPCs only return them.
         """
         connection = self._connection = Connection(endpoint, deadline_seconds, ControlError)
         connection.on_response = partial(_report_cloud_warnings, self.warnings)
@@ -248,7 +248,7 @@ class ControlClient:
 
 def _report_cloud_warnings(reporter: WarningReporter, path: str, response: Any) -> None:
     if ".Cloud/" in path:
-        reporter.notify([*response_warnings(response), *getattr(response, "notices", ())])
+        reporter.check(response)
 
 
 def _as_list(names: Sequence[str]) -> list[str]:

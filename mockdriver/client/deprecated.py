@@ -144,7 +144,7 @@ CLOCK = {"reading": _alias("GetClock"), "stop": _alias("StopClock"), "start": _a
 ACTIVE_FAULT = {
     name: Attribute(f"faults.GetFault(name=...).{name}", partial(_fault_field, name))
     for name in faults_pb2.Fault.DESCRIPTOR.fields_by_name
-    if name not in ("name", "matched", "acted", "warnings")
+    if name not in ("name", "matched", "acted", "warnings", "notices")
 }
 """Keeps the fields of the Fault message readable on ActiveFault.
 

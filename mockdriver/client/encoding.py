@@ -169,7 +169,7 @@ _FAULT_ENCODERS: Encoders = {
 _FAULT_FIELDS = {
     name: field
     for name, field in faults_pb2.Fault.DESCRIPTOR.fields_by_name.items()
-    if name not in ("rpc", "cloud_api", "matched", "acted", "warnings")
+    if name not in ("rpc", "cloud_api", "matched", "acted", "warnings", "notices")
 }
 
 

@@ -260,8 +260,11 @@ class Store:
 
     # ------------------------------------------------------------------------------ zones and types
 
+    def instances_in(self, zone: str) -> int:
+        return self._instance_totals["zone", zone]
+
     def zone_users(self, zone: str) -> int:
-        return self._instance_totals["zone", zone] + self._disk_totals["zone", zone]
+        return self.instances_in(zone) + self._disk_totals["zone", zone]
 
     def available_gib(self, zone: str) -> Gib:
         return to_gib(self.available_bytes(zone))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from math import ceil
 from operator import attrgetter
@@ -55,9 +55,9 @@ from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.locations import usable_zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
-from mockdriver.scenario.unused_settings import resource_messages, unreachable_zone_notice
+from mockdriver.scenario.unused_settings import resource_messages, surprising_defaults
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import InvalidInput, Notice
+from mockdriver.validation.errors import NOTICE, InvalidInput, Message
 from mockdriver.validation.field_types import Id, Tags, format_wait
 from mockdriver.validation.models import validate
 
@@ -169,13 +169,11 @@ class CloudService:
             response = pb.CloudSettings(**data(record, CloudSettingsModel))
         else:
             response = self._describe(lambda _: record)
-        messages = self._state.cloud.inspect(
-            lambda store: list(resource_messages(record, store, self._state.loaded))
-        )
-        for key, text in messages:
-            if changed is None or (key in changed and key != "id"):
-                _with_warning(response, text, key)
-        return response
+        with self._state.cloud.core as store:
+            messages = list(resource_messages(record, store, self._state.loaded))
+        if changed is not None:
+            messages = [item for item in messages if item.key in changed and item.key != "id"]
+        return _with_messages(response, messages)
 
     def _message(self, store: Store, record: object) -> Any:
         match record:
@@ -240,19 +238,19 @@ class CloudService:
         response = pb.RemoveZoneResponse()
         if RegionInfo(self._state.cloud).new_zones([request.name]):
             text = "CreateVolume adds this zone again on request, unless the scenario lists zones"
-            _with_warning(response, Notice(text), "name")
+            _with_notice(response, text, "name")
         return response
 
     ListInstanceTypes = _list(pb.ListInstanceTypesResponse)
 
     def GetInstanceType(self, request: pb.GetInstanceTypeRequest, caller: CallContext) -> Any:
         required(request, "name")
-        new_type, warning = self._resolve(request.name)
+        new_type, notice = self._resolve(request.name)
         response = self._describe(lambda store: new_type or store.instance_types[request.name])
-        return _with_warning(response, warning)
+        return _with_notice(response, notice)
 
     def _resolve(self, type_name: str | None) -> instance_types.Resolved:
-        """Return the type to add to the cloud for this name, if any, and a warning for the user.
+        """Return the type to add to the cloud for this name, if any, and a notice for the user.
 
         Raises InstanceTypeNotFound with a hint if the name is unknown.
         """
@@ -275,16 +273,14 @@ class CloudService:
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
         response = self._checked(type_)
-        for key, text in self._state.cloud.inspect(
-            lambda store: list(instance_types.definition_warnings(store, name, declared))
-        ):
-            _with_warning(response, text, key)
-        return response
+        with self._state.cloud.core as store:
+            messages = list(instance_types.definition_warnings(store, name, declared))
+        return _with_messages(response, messages)
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
         changes = scenario_fields(request, "name")
-        new_type, warning = self._resolve(request.name)
+        new_type, notice = self._resolve(request.name)
         profile = provider(self._state.cloud.settings.provider)
 
         def update(current: InstanceType) -> InstanceType:
@@ -295,7 +291,7 @@ class CloudService:
             return new
 
         type_ = self._operator.change_type(request.name, update, new_type=new_type)
-        return _with_warning(self._checked(type_, changes), "" if "slots" in changes else warning)
+        return _with_notice(self._checked(type_, changes), "" if "slots" in changes else notice)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -317,7 +313,7 @@ class CloudService:
             text = (
                 f"defaults to 1, but the replaced type had {real.replicas}; ChangeDiskType keeps it"
             )
-            _with_warning(response, Notice(text), "replicas")
+            _with_notice(response, text, "replicas")
         return response
 
     def _provider_disk_type(self, name: str) -> DiskType | None:
@@ -364,9 +360,9 @@ class CloudService:
             plan = plan_instance(model, request.id, zone=zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
-        new_type, warning = self._resolve(plan.instance.type)
+        new_type, notice = self._resolve(plan.instance.type)
         instance = add_instance(cloud, plan, new_type=new_type, force=request.force)
-        return _with_warning(self._checked(instance), warning)
+        return _with_notice(self._checked(instance), notice)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         required(request, "id")
@@ -375,7 +371,7 @@ class CloudService:
         # The instance's current type may have been removed from the cloud. The instance can keep
         # it, so resolve the type only if the request changes it.
         old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
-        new_type, warning = self._resolve(None if request.type == old_type else changes.get("type"))
+        new_type, notice = self._resolve(None if request.type == old_type else changes.get("type"))
         instance = self._operator.change_instance(
             request.id,
             lambda current: apply_changes(
@@ -386,7 +382,7 @@ class CloudService:
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return _with_warning(self._checked(instance, changes), warning)
+        return _with_notice(self._checked(instance, changes), notice)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -475,10 +471,9 @@ class CloudService:
         if not request.no_replica_zones:
             disk = cloud.inspect(lambda store: with_replicas(store, disk))
         self._operator.add_disk(disk, check_room=not request.force)
-        response = self._checked(disk)
-        if model.zone is None and cloud.inspect(lambda store: _is_unreachable(store, disk)):
-            _with_warning(response, unreachable_zone_notice(disk.zone), "zone")
-        return response
+        with cloud.core as store:
+            messages = list(surprising_defaults(model, store))
+        return _with_messages(self._checked(disk), messages)
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         required(request, "id")
@@ -618,11 +613,11 @@ class CloudService:
         previous = data_without_defaults(self._state.cloud.api.quota(name), QuotaModel)
         self._state.cloud.api.set_quota(name, model.quota())
         response = next(api for api in self._apis() if api.name == name)
-        for key, text in model.ignored_keys(name):
-            _with_warning(response, text, f"quota.{key}")
+        ignored = [item._replace(key=f"quota.{item.key}") for item in model.ignored_keys(name)]
+        _with_messages(response, ignored)
         if fields and (removed := [key for key in previous if key not in fields]):
             text = f"SetQuota replaces all settings of {name}, so it removed {', '.join(removed)}"
-            _with_warning(response, Notice(text), "quota")
+            _with_notice(response, text, "quota")
         return response
 
     def _apis(self) -> Iterator[pb.Api]:
@@ -630,10 +625,6 @@ class CloudService:
         for meter in api.meters():
             quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
             yield message(pb.Api, meter, quota=quota)
-
-
-def _is_unreachable(store: Store, disk: Disk) -> bool:
-    return len(store.instances) > 0 and all(item.zone not in disk.zones for item in store.instances)
 
 
 def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
@@ -647,16 +638,17 @@ def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     return format_wait(item.pending.remaining(store.now_seconds))
 
 
-def _with_warning(response: Any, warning: str, key: str = "") -> Any:
-    """Log a warning or a Notice about a key, and add it to a response. "" adds nothing."""
-    text = f"{key}: {warning}" if key else warning
-    if isinstance(warning, Notice):
-        logging.getLogger("mockdriver").warning("notice: %s", text)
-        response.notices.append(text)
-    elif warning:
-        logging.getLogger("mockdriver").warning("%s", text)
-        response.warnings.append(text)
+def _with_messages(response: Any, messages: Iterable[Message]) -> Any:
+    """Log messages, and add them to a response."""
+    for item in messages:
+        label = "notice: " if item.severity is NOTICE else ""
+        logging.getLogger(__name__).warning("%s%s", label, item)
+        item.add_to(response)
     return response
+
+
+def _with_notice(response: Any, text: str, key: str = "") -> Any:
+    return _with_messages(response, [Message(key, text, NOTICE)] if text else [])
 
 
 def _new_resource_fields(request: Any) -> dict[str, Any]:

@@ -115,7 +115,7 @@ class FaultsService:
 
 
 def _parse_fault(proto: pb.Fault) -> FaultModel:
-    data = to_dict(proto, "matched", "acted", "warnings")
+    data = to_dict(proto, "matched", "acted", "warnings", "notices")
     # The values in `reply` and `details` can have any type, so the message holds them as JSON.
     data["reply"] = {
         path: _parse_json(text, "fault", "reply", path) for path, text in proto.reply.items()

@@ -18,6 +18,7 @@ from mockdriver.control.v1 import journal_pb2
 from mockdriver.driver import new_volumes, snapshots
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import has_node
+from mockdriver.faults.node_references import unknown_name_severity
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.faults.unmatchable import unmatchable
@@ -28,7 +29,7 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.violations import NOTE_NAMES, Hazard
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import Path, format_path, unknown_name
+from mockdriver.validation.errors import WARNING, Message, Path, format_path, unknown_name
 from mockdriver.validation.id_fields import GROUP, NODE, SNAPSHOT, VOLUME, kind_of
 
 _log = logging.getLogger(__name__)
@@ -70,7 +71,8 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
             if len(state.awaited_nodes) < _MAX_AWAITED_NODES:
                 state.awaited_nodes[warning] = problem.name
             continue
-        response.warnings.append(warning)
+        severity = unknown_name_severity(path[:1]) if isinstance(problem, _Unknown) else WARNING
+        Message(where, str(problem), severity).add_to(response)
         if rpc in _LOGGED_RPCS:
             _log.warning("%s: %s", rpc, warning)
 
@@ -79,8 +81,8 @@ def _add_unused_keys(requested: Any, response: Any, state: ServerState) -> None:
     earlier: list[FaultModel] = []
     for item in state.faults.snapshot().faults if requested.calls or requested.seed else ():
         if item.name == response.name:
-            problems = unused_keys(item.fault, earlier)
-            response.warnings.extend(f"fault.{key}: {text}" for key, text in problems)
+            for message in unused_keys(item.fault, earlier):
+                message._replace(key=f"fault.{message.key}").add_to(response)
         elif not item.acted:  # A fault that has fired may be used up.
             earlier.append(item.fault)
 

@@ -68,10 +68,9 @@ class StateService:
         with collector_paused():
             loaded = _load_scenario(request, self._state.loaded.flags)
             kept = self._state.load(loaded, caller)
+        warnings, notices = starting_warnings(self._state)
         return pb.LoadScenarioResponse(
-            name=loaded.name,
-            warnings=self._warnings(loaded) + kept,
-            notices=map(str, loaded.notices),
+            name=loaded.name, warnings=[*warnings, *self._missing_nodes(), *kept], notices=notices
         )
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
@@ -154,23 +153,15 @@ class StateService:
         taken = _timestamp(self._state.runtime.epoch_seconds + snapshot.taken_seconds)
         return pb.Snapshot(name=name, taken=taken)
 
-    def _warnings(self, loaded: LoadedScenario) -> list[str]:
-        """Return the warnings about a scenario that was just loaded.
-
-        Each node endpoint keeps its node ID when a scenario is loaded, so there is a warning for
-        each such node that the new scenario does not define.
-        """
-        config, endpoints = self._state.driver.config, self._state.endpoints
+    def _missing_nodes(self) -> list[str]:
+        """Warn about each node that has an endpoint, but that the new scenario does not define."""
+        endpoints = self._state.endpoints
         served = [endpoints.node_id, *endpoints.nodes, *self._state.agents.nodes]
         instances = self._state.cloud.inspect(lambda store: {item.id for item in store.instances})
         return [
-            *map(str, loaded.warnings),
-            *config.capabilities.broken_invariants(),
-            *(
-                f"the scenario must define instance {node_id!r}, which this server serves"
-                for node_id in dict.fromkeys(served)
-                if node_id is not None and node_id not in instances
-            ),
+            f"the scenario must define instance {node_id!r}, which this server serves"
+            for node_id in dict.fromkeys(served)
+            if node_id is not None and node_id not in instances
         ]
 
 

@@ -1,15 +1,14 @@
 """Finds faults and call filters that name an unknown node.
 
-This is a warning, not an error: the node may be added later, or be unknown on purpose.
+This is not an error: the node may be added later, or be unknown on purpose.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
-from mockdriver.faults.pattern import Pattern
-from mockdriver.validation.errors import Path, Problem, unknown_name_error
+from mockdriver.validation.errors import NOTICE, WARNING, Path, Severity
 from mockdriver.validation.id_fields import NODE, kind_of
 
 NodeReference = tuple[Path, str]
@@ -26,7 +25,10 @@ def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:
                 yield (*path, side, field), value
 
 
-def unknown_nodes(references: Iterable[NodeReference], nodes: Collection[str]) -> Iterator[Problem]:
-    for path, text in references:
-        if text not in nodes and not any(map(Pattern(text).matches, nodes)):
-            yield path, unknown_name_error("node", text, nodes)
+def unknown_name_severity(path: Path) -> Severity:
+    """Return the severity of an unknown name at `path`, in a scenario or in a request.
+
+    A filter with that name selects nothing. A fault may be waiting for a node that is added later,
+    and gets its own warning if it never fires.
+    """
+    return NOTICE if {"fault", "faults"} & set(path) else WARNING

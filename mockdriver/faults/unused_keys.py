@@ -7,22 +7,18 @@ from collections.abc import Iterable, Iterator
 from mockdriver.faults import call_numbers
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.pattern import Pattern
+from mockdriver.validation.errors import NOTICE, WARNING, Message
 
 
-def unused_keys(fault: FaultModel, earlier: Iterable[FaultModel] = ()) -> Iterator[tuple[str, str]]:
-    """Yield each such key with a warning. `earlier` has the faults that come first in the list."""
+def unused_keys(fault: FaultModel, earlier: Iterable[FaultModel] = ()) -> Iterator[Message]:
+    """Yield a message for each such key. `earlier` has the faults that come first in the list."""
     if fault.node_id == "":
-        yield "node_id", "is blank, so the condition is ignored"
+        yield Message("node_id", "is blank, so the condition is ignored", WARNING)
     if fault.seed and fault.probability is None and fault.max_delay_seconds is None:
-        yield "seed", "has no effect without probability or max_delay"
+        yield Message("seed", "has no effect without probability or max_delay", WARNING)
     if _first_call(fault) > 1 and any(_hides_calls(other, fault) for other in earlier):
-        yield (
-            "calls",
-            (
-                "does not count the calls on which an earlier fault fires, so it selects later "
-                "calls than it says; put this fault first"
-            ),
-        )
+        text = "does not count the calls on which an earlier fault fires"
+        yield Message("calls", f"{text}; to count them, put this fault first", NOTICE)
 
 
 def _first_call(fault: FaultModel) -> int:

@@ -49,13 +49,12 @@ def run(session: StorySession, step: Step) -> Outcome:
         # The reader has checked a fault, and its unknown names are reported if it never fires.
         if verb not in _FAULT_VERBS:
             warnings += _server_warnings(session, step, response)
-        else:  # Only the server knows the earlier faults, which can shift the positions in `calls`.
-            warnings += [text for text in response.warnings if text.startswith("fault.calls:")]
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
             outcome = _with_result(outcome, "count_calls", count)
         outcome = _with_result(outcome, verb, response)
-        outcome = replace(outcome, warnings=(*outcome.warnings, *warnings))
+        notices = (*outcome.notices, *getattr(response, "notices", ()))
+        outcome = replace(outcome, warnings=(*outcome.warnings, *warnings), notices=notices)
         if outcome.problem:
             break
     return outcome
@@ -164,7 +163,7 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
     """Attach or detach one named disk, or `count` disks, out of band."""
     [(verb, message)] = step.requests
     request = references.replace_in_message(message, session.names.resolve, verb)
-    warnings = _misspelled_disk(session, message.disk) if verb == "attach" else ()
+    notices = _misspelled_disk(session, message.disk) if verb == "attach" else ()
     count = count_of(step.raw_arguments)
     find = _new_disk_ids if verb == "attach" else _out_of_band_disks
     disks = [request.disk] if count is None else find(session, request.instance, count)
@@ -182,6 +181,7 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
     for disk in disks:
         request.disk = disk
         response = session.control(verb, request)
+        notices += tuple(getattr(response, "notices", ()))
         attachment = response if verb == "attach" else response.attachment
         if should_wait and attachment.waits_for:
             condition = "it is released" if attachment.waits_for == "held" else "it is read"
@@ -189,11 +189,11 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
                 problem=f"disk {disk} stays {attachment.state} until {condition}, which cannot "
                 "happen while this step waits; set wait: false"
             )
-    return Outcome(cloud_code="OK", warnings=warnings)
+    return Outcome(cloud_code="OK", notices=notices)
 
 
 def _misspelled_disk(session: StorySession, disk: str) -> tuple[str, ...]:
-    """Warn if `attach` is about to create a disk whose ID resembles one of the story's names."""
+    """Return a notice if `attach` creates a disk whose ID resembles one of the story's names."""
     is_similar = nearest(disk, session.names.known(VOLUME))
     problem = is_similar and session.names.problem(Reference((), VOLUME, disk))
     return (f"disk: a new disk is created for the {problem}",) if problem else ()

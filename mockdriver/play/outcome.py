@@ -43,6 +43,7 @@ class Outcome:
     """The reason why `fields["count"]` may be too low, or an empty string if it is exact."""
     warnings: tuple[str, ...] = ()
     """Reasons to doubt that the step did what its author intended."""
+    notices: tuple[str, ...] = ()
 
     def summary(self, expected_fields: Container[str]) -> str:
         """Return a one-line summary. It omits verbose fields that are not in `expected_fields`."""

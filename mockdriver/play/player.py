@@ -93,7 +93,7 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     # Resolve the names in `expect` before the step runs, because the step may reuse one of them for
     # a new volume. Names that do not exist yet are resolved after the step.
     expect = _with_ids(session, step.expect)
-    warnings = _name_warnings(session, step)
+    warnings, notices = _name_warnings(session, step)
     run = _prepare(session, step)
     before, resets = session.cloud_calls(), session.cloud_resets
     outcome = run()
@@ -112,7 +112,9 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     if step.name:
         session.mark(step.name)
     if not outcome.codes.keys() - {"OK"}:  # a failed call already reveals the unknown name
-        outcome = replace(outcome, warnings=(*warnings, *outcome.warnings))
+        outcome = replace(
+            outcome, warnings=(*warnings, *outcome.warnings), notices=(*notices, *outcome.notices)
+        )
     return outcome, cloud_calls, mismatches(_with_ids(session, expect), outcome, cloud_calls)
 
 
@@ -128,12 +130,12 @@ def _id_fields(model: Any) -> dict[str, Any]:
     return {key: value for key in keys if (value := getattr(model, key, None))}
 
 
-def _name_warnings(session: StorySession, step: Step) -> list[str]:
-    """Warn about unknown volume and snapshot names in a step that makes CSI calls.
+def _name_warnings(session: StorySession, step: Step) -> tuple[list[str], list[str]]:
+    """Return the warnings and notices about unknown volume and snapshot names in a CSI step.
 
     A typo could otherwise go unnoticed, because deleting an unknown volume returns OK.
 
-    A step that states its expected code may use an unknown ID on purpose, so it gets a warning only
+    A step that states its expected code may use an unknown ID on purpose, so it gets only a notice,
     if the value resembles one of the story's names. A background step has no expectation, so its
     `collect` step gets the warnings.
     """
@@ -143,9 +145,10 @@ def _name_warnings(session: StorySession, step: Step) -> list[str]:
         unknown = _unknown_names(session.names, step)
         if step.background_name:
             session.unknown_names[step.background_name] = unknown
-            return []
-    is_explicit = bool(step.expect.code or step.expect.codes)
-    return [text for text, is_similar in unknown.items() if is_similar or not is_explicit]
+            return [], []
+    if step.expect.code or step.expect.codes:
+        return [], [text for text, is_similar in unknown.items() if is_similar]
+    return list(unknown), []
 
 
 def _unknown_names(names: Names, step: Step) -> dict[str, bool]:

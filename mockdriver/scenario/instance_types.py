@@ -15,18 +15,18 @@ from mockdriver.scenario.cloud_model import InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.errors import Notice, TakesEffect, UnknownName, unknown_name_error
+from mockdriver.validation.errors import NOTICE, WARNING, Message, UnknownName, unknown_name_error
 
 
 class Resolved(NamedTuple):
     """The result of `resolve`.
 
-    `type` is the instance type to add to the cloud, or None if there is nothing to add. `warning`
+    `type` is the instance type to add to the cloud, or None if there is nothing to add. `notice`
     is set if none of the provider's rules covers the name, so the type got the default slot limit.
     """
 
     type: InstanceType | None = None
-    warning: str = ""
+    notice: str = ""
 
 
 def resolve(store: Store, name: str | None) -> Resolved:
@@ -45,37 +45,38 @@ def resolve(store: Store, name: str | None) -> Resolved:
     slots = profile.default_slots
     return Resolved(
         record(InstanceType, profile.slot_rules, name=name, slots=slots),
-        TakesEffect(
+        (
             f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the "
             f"real driver's default of {slots} slots; {_how_to_define(name, slots)}"
         ),
     )
 
 
-def definition_warnings(
-    store: Store, name: str, declared: InstanceTypeModel
-) -> Iterator[tuple[str, str]]:
-    """Yield the ways in which a definition misses the real type, each with its key or ""."""
+def definition_warnings(store: Store, name: str, declared: InstanceTypeModel) -> Iterator[Message]:
+    """Yield the ways in which a definition misses the real type."""
     profile, key = provider(store.region.provider), "network_interfaces_share_slots"
     if text := lost_limit_warning(store.region.provider, name, declared):
-        yield "", text
+        yield Message("", text, NOTICE)
     elif key not in declared.model_fields_set:
         real, defined = profile.instance_type(name), profile.instance_type(name, declared)
         if defined.network_interfaces_share_slots and not real.network_interfaces_share_slots:
-            yield (
+            yield Message(
                 key,
-                Notice("defaults to true in a type that you define, but the real type has false"),
+                "defaults to true in a type that you define, but the real type has false",
+                NOTICE,
             )
     if (
         profile.instance_names
         and not store.type_users(name)
         and (usual := usual_spelling(store, name))
     ):
-        yield "", Notice(f"this defines a new type, and does not change {quoted(usual)}")
+        # If instances use only the other spelling, the definition has no effect on them.
+        severity = WARNING if store.type_users(usual) else NOTICE
+        yield Message("", f"this defines a new type, and does not change {quoted(usual)}", severity)
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:
-    """Return a warning if a definition without `slots` removes a real type's limit, or else ""."""
+    """Return a notice if a definition without `slots` removes a real type's limit, or else ""."""
     profile = provider(provider_name)
     if "slots" in declared.model_fields_set or name in profile.cloud.instance_types:
         return ""

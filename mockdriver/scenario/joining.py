@@ -21,7 +21,7 @@ from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, 
 from mockdriver.scenario.locations import usable_zone_in_id, zone_in_id
 from mockdriver.scenario.plans import InstancePlan, plan_instance
 from mockdriver.scenario.report import Report
-from mockdriver.validation.errors import InvalidInput, unknown_name_error
+from mockdriver.validation.errors import NOTICE, InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Id
 from mockdriver.validation.models import validate
 
@@ -130,9 +130,9 @@ def _join(
 def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> None:
     """Validate `instance_template` at load time, so that errors appear before a node joins."""
     path, store = ("cloud", "instance_template"), cloud.core.store
-    new_type, warning = instance_types.resolve(store, template.type)
-    if warning:
-        report.warn((*path, "type"), warning)
+    new_type, notice = instance_types.resolve(store, template.type)
+    if notice:
+        report.warn((*path, "type"), notice, NOTICE)
     if template.type is not None and template.type not in store.instance_types and not new_type:
         report.add((*path, "type"), instance_types.unknown_type_error(store, template.type))
     for index, zone in enumerate(template.zones):

@@ -24,7 +24,7 @@ from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import CloudPlan, plan_cloud
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
-from mockdriver.scenario.unused_settings import untyped_instances, unused_settings
+from mockdriver.scenario.unused_settings import check_settings, check_untyped_instances
 from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
 
 
@@ -79,10 +79,9 @@ def read_scenario(
     joining = AutoJoin(cloud, model.cloud.instance_template)
     report.may_join, report.join_hint = joining.may_join, joining.hint
     name_warnings(report, model.driver, cloud)
-    for path, text in unused_settings(model, plan, cloud.core.store, flags):
-        report.warn(path, text)
-    for path, text in untyped_instances(model.cloud) if lint else ():
-        report.warn(path, text)
+    check_settings(report, model, plan, cloud.core.store, flags)
+    if lint:
+        check_untyped_instances(report, model.cloud)
     return LoadedScenario(
         file=report.file,
         text=report.text,
@@ -120,8 +119,7 @@ def _build_checked(model: CloudModel, report: Report) -> tuple[CloudPlan, Cloud]
         report.add_all(("cloud",), error.problems)
         return None
     for api, quota in plan.model.api.items():
-        for key, text in quota.ignored_keys(api):
-            report.warn(("cloud", "api", api, key), text)
+        report.add_messages(("cloud", "api", api), quota.ignored_keys(api))
     cloud = build_from_plan(plan, report)
     if not report.errors and plan.model.instance_template is not None:
         check_template(plan.model.instance_template, cloud, report)
@@ -137,8 +135,8 @@ def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
             for warning in () if problems[key] else unmatchable(fault):
                 report.warn(("faults", index, *warning.path), warning.text)
         report.add_all(("faults", index), problems[key])
-        for name, text in () if report.errors else unused_keys(fault, faults[:index]):
-            report.warn(("faults", index, name), text)
+        if not report.errors:
+            report.add_messages(("faults", index), unused_keys(fault, faults[:index]))
         report.node_references += node_references(fault, "faults", index)
         if fault.name is not None and fault.name in names:
             text = f"another fault is already named {quoted(fault.name)}"

@@ -7,19 +7,24 @@ from contextlib import contextmanager
 from itertools import chain, islice
 from typing import TypeVar
 
-from mockdriver.faults.node_references import NodeReference, unknown_nodes
+from mockdriver.faults.node_references import NodeReference, unknown_name_severity
+from mockdriver.faults.pattern import Pattern
 from mockdriver.message_text import printable
 from mockdriver.scenario.document.reader import Document, read_document
 from mockdriver.validation.errors import (
     MAX_ERRORS,
+    NOTICE,
+    WARNING,
     Diagnostic,
     InvalidInput,
-    Notice,
+    Message,
     Path,
     Problem,
     ScenarioErrors,
+    Severity,
     UnknownName,
     format_path,
+    unknown_name_error,
 )
 from mockdriver.validation.models import Model, validate
 
@@ -33,7 +38,7 @@ class Report:
     """A parsed file with its errors and warnings.
 
     `nodes` holds the known node IDs, and `node_references` the places where the file names a node.
-    They are compared only in `warnings`, because a fault may name a node that the story adds later.
+    They are compared only at the end, because a fault may name a node that the story adds later.
     `may_join` tells whether an ID or pattern can name a node that joins at its first call.
     """
 
@@ -47,8 +52,7 @@ class Report:
         self.may_join: Callable[[str], bool] = lambda _: False
         self.join_hint = ""
         self.node_references: list[NodeReference] = []
-        self._warnings: dict[tuple[Path, str], None] = {}
-        self._notices: dict[tuple[Path, str], None] = {}
+        self._messages: dict[Severity, dict[Problem, None]] = {WARNING: {}, NOTICE: {}}
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""
@@ -76,36 +80,43 @@ class Report:
             self.add_all(path, invalid.problems)
             return None
 
-    def warn(self, path: Path, text: str) -> None:
-        """Add a warning, or a notice if the text is a Notice."""
-        messages = self._notices if isinstance(text, Notice) else self._warnings
-        if len(messages) < MAX_ERRORS:
-            messages[path, text] = None
+    def warn(self, path: Path, text: str | UnknownName, severity: Severity = WARNING) -> None:
+        if len(self._messages[severity]) < MAX_ERRORS:
+            self._messages[severity][path, text] = None
+
+    def add_messages(self, path: Path, messages: Iterable[Message]) -> None:
+        """Add messages about the keys of the mapping at `path`."""
+        for key, text, severity in messages:
+            self.warn((*path, key) if key else path, text, severity)
 
     def notices(self) -> tuple[Diagnostic, ...]:
-        return tuple(self.located(path, text) for path, text in self._notices)
+        return self._diagnostics(NOTICE)
 
     def warnings(self) -> tuple[Diagnostic, ...]:
-        unknown = islice(self._unknown_nodes(), MAX_ERRORS)
+        return self._diagnostics(WARNING)
+
+    def _diagnostics(self, severity: Severity) -> tuple[Diagnostic, ...]:
+        unknown = islice(self._unknown_nodes(severity), MAX_ERRORS)
         pitfalls = {
-            format_path(path): Diagnostic(self.file, position, format_path(path), text)
-            for path, position, text in self.document.warnings
+            format_path(path): Diagnostic(self.file, position, format_path(path), message.text)
+            for path, position, message in self.document.warnings
+            if message.severity is severity
         }
-        others = (self.located(*problem) for problem in chain(self._warnings, unknown))
+        others = (self.located(*problem) for problem in chain(self._messages[severity], unknown))
         # If YAML may have misread a value, report only that. It is the likely cause of any other
-        # warning about the same value.
+        # message about the same value.
         return (*pitfalls.values(), *(item for item in others if item.path not in pitfalls))
 
-    def _unknown_nodes(self) -> Iterator[Problem]:
-        """Yield a warning for each reference that matches no node. A pattern is checked once."""
-        patterns = {text: None for _, text in self.node_references if text not in self.nodes}
-        checked = islice(patterns, _MAX_NODE_COMPARISONS // max(1, len(self.nodes)))
-        references = (((text,), text) for text in checked if not self.may_join(text))
-        problems = unknown_nodes(references, self.nodes)
-        unknown = {text: problem for (text,), problem in islice(problems, MAX_ERRORS)}
-        for path, text in dict.fromkeys(self.node_references):
-            if text in unknown:
-                yield path, unknown[text]
+    def _unknown_nodes(self, severity: Severity) -> Iterator[Problem]:
+        """Yield a message for each reference that matches no node. A pattern is checked once."""
+        paths: dict[str, list[Path]] = {}
+        for path, pattern in dict.fromkeys(self.node_references):
+            if pattern not in self.nodes and unknown_name_severity(path) is severity:
+                paths.setdefault(pattern, []).append(path)
+        for pattern in islice(paths, _MAX_NODE_COMPARISONS // max(1, len(self.nodes))):
+            if not self.may_join(pattern) and not any(map(Pattern(pattern).matches, self.nodes)):
+                problem = unknown_name_error("node", pattern, self.nodes)
+                yield from ((path, problem) for path in paths[pattern])
 
     def located(self, path: Path, text: str | UnknownName) -> Diagnostic:
         written, position = self.document.locate(path)

@@ -16,12 +16,11 @@ from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import DriverModel, is_topology_value
 from mockdriver.scenario.locations import zone_in_id
 from mockdriver.scenario.provider_model import provider
-from mockdriver.validation.errors import Notice, unknown_name
+from mockdriver.validation.errors import NOTICE, WARNING, Message, unknown_name
 
-Messages = Iterator[tuple[str, str]]
-"""Pairs of a key and its warning or Notice."""
+Messages = Iterator[Message]
 
-_PLACEHOLDER = re.compile(r"\{(n|node|id|index|zone|region)\}", re.IGNORECASE)
+_PLACEHOLDER = re.compile(r"(?<!\$)\{(n|node|id|index|zone|region)\}", re.IGNORECASE)
 
 
 class ResourceWarnings:
@@ -61,25 +60,29 @@ class ResourceWarnings:
         takes_time = transitions.attach.begin(0.0) or transitions.detach.begin(0.0)
         if region.one_operation_per_instance and not takes_time:
             text = "has no effect until transitions make an attach or detach take time"
-            yield "one_operation_per_instance", Notice(f"{text}; a delay in api does not count")
+            yield Message(
+                "one_operation_per_instance", f"{text}; a delay in api does not count", NOTICE
+            )
         if (
             region.disk_type_parameter != Region().disk_type_parameter
             and not self._store.disk_types
         ):
-            yield "disk_type_parameter", Notice("has no effect without disk_types")
+            yield Message("disk_type_parameter", "has no effect without disk_types", NOTICE)
 
     def _instance_type(self, type_: InstanceType) -> Messages:
         yield from self._topology(type_.topology)
         if type_.slots is None and self._provider.type_by_rule(type_.name) is None:
             for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
                 if getattr(type_, key) > getattr(self._provider.slot_rules, key):
-                    yield key, "has no effect without slots"
+                    yield Message(key, "has no effect without slots", WARNING)
 
     def _disk_type(self, type_: DiskType) -> Messages:
         yield from self._topology(type_.topology)
         for real in self._provider.cloud.disk_types:
             if real != type_.name and real.lower() == type_.name.lower():
-                yield "", Notice(f"this defines a new type, and does not change {quoted(real)}")
+                yield Message(
+                    "", f"this defines a new type, and does not change {quoted(real)}", NOTICE
+                )
 
     def _instance(self, instance: Instance) -> Messages:
         yield from self._location(instance)
@@ -90,29 +93,34 @@ class ResourceWarnings:
         for name, limit in type_.disk_types.items():
             if (users := self._store.disk_type_users(instance, name)) > limit:
                 text = f"the instance has {users} disks of type {quoted(name)}"
-                yield "type", Notice(f"{text}, but its limit is {limit}")
+                yield Message("type", f"{text}, but its limit is {limit}", NOTICE)
 
     def _instance_segment(self, key: str, id: str) -> Messages:
         if self._instance_key and not is_topology_value(id):
             text = f"{quoted(id)} is not a valid topology value, so the node omits"
-            yield key, f"{text} {quoted(self._instance_key)} (driver.topology_keys.instance)"
+            yield Message(
+                key, f"{text} {quoted(self._instance_key)} (driver.topology_keys.instance)", WARNING
+            )
 
     def _disk(self, disk: Disk) -> Messages:
         yield from self._location(disk)
         yield from self.zones("replica_zones", disk.replica_zones)
         if disk.replica_zones and len(disk.zones) == 1:
-            yield "replica_zones", "names only the disk's own zone, so the disk is zonal"
+            yield Message(
+                "replica_zones", "names only the disk's own zone, so the disk is zonal", WARNING
+            )
         if replicas_of(self._store, disk) > 1 and len(self._store.zones) == 1:
-            yield "type", "the type is regional, but the cloud has only one zone"
+            yield Message("type", "the type is regional, but the cloud has only one zone", NOTICE)
         if disk.boot and disk.max_attachments > 1:
-            yield "max_attachments", "has no effect on a boot disk"
+            yield Message("max_attachments", "has no effect on a boot disk", WARNING)
 
     def _snapshot(self, snapshot: DiskSnapshot) -> Messages:
         region = self._store.region
         for zone in snapshot.zones:
             is_further = self._provider.is_further_zone(zone, region.region)
             if zone not in self._store.zones and (region.zones_are_fixed or not is_further):
-                yield "zones", unknown_name("zone", zone, (item.name for item in self._store.zones))
+                known = (item.name for item in self._store.zones)
+                yield Message("zones", unknown_name("zone", zone, known), NOTICE)
 
     def _location(self, resource: Instance | Disk) -> Messages:
         yield from self.zones("zone", [resource.zone])
@@ -120,9 +128,10 @@ class ResourceWarnings:
         if named != resource.zone and (
             named in self._store.zones or self._provider.region_of(named)
         ):
-            yield (
+            yield Message(
                 "id",
-                Notice(f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}"),
+                f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}",
+                NOTICE,
             )
 
     def zones(self, key: str, zones: Iterable[str]) -> Messages:
@@ -130,7 +139,9 @@ class ResourceWarnings:
         for zone in zones:
             yield from placeholders(key, [zone])
             if self._provider.region_of(zone) not in (None, region):
-                yield key, Notice(f"{quoted(zone)} is not in the cloud's region, {quoted(region)}")
+                yield Message(
+                    key, f"{quoted(zone)} is not in the cloud's region, {quoted(region)}", NOTICE
+                )
 
     def _topology(self, segments: Mapping[str, str], *zones: str) -> Messages:
         """Check the extra segments of a resource that is in `zones`, or else in any zone."""
@@ -138,19 +149,21 @@ class ResourceWarnings:
         for key, value in segments.items():
             ignored = f"{quoted(value)} is ignored, because {quoted(key)} always reports the"
             if key in self._zone_keys:
-                if {value} != (set(zones) or {zone.name for zone in self._store.zones}):
-                    yield "topology", f"{ignored} zone; set the zone instead"
+                possible = set(zones) or {zone.name for zone in self._store.zones}
+                if possible != {value}:
+                    # The nodes of a type or a template may all be in the zone that it names.
+                    severity = NOTICE if value in possible and not zones else WARNING
+                    yield Message("topology", f"{ignored} zone; set the zone instead", severity)
             elif key == self._region_key and value != self._store.region.region:
-                yield "topology", f"{ignored} region; set cloud.region instead"
+                yield Message("topology", f"{ignored} region; set cloud.region instead", WARNING)
 
 
 def placeholders(key: str, values: Iterable[str]) -> Messages:
     """Warn about a placeholder, such as `{n}`, that nothing has replaced."""
     if match := next(filter(None, map(_PLACEHOLDER.search, values)), None):
-        yield (
+        yield Message(
             key,
-            (
-                f"{match[0]} is not replaced in {quoted(match.string)}; {{n}} works in the IDs of "
-                "an instance with a count, and {node} in the template's boot_disk"
-            ),
+            f"{match[0]} is not replaced in {quoted(match.string)}; {{n}} works in the IDs of "
+            "an instance with a count, and {node} in the template's boot_disk",
+            WARNING,
         )

@@ -10,17 +10,16 @@ from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
 from mockdriver.scenario import instance_types
-from mockdriver.scenario.cloud_model import CloudModel
+from mockdriver.scenario.cloud_model import CloudModel, DiskModel, InstanceModel
 from mockdriver.scenario.driver_model import DriverModel, reason_problems
 from mockdriver.scenario.flags import Flags
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, CloudPlan, InstancePlan
 from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.report import Report
 from mockdriver.scenario.resource_warnings import Messages, ResourceWarnings, placeholders
-from mockdriver.validation.errors import Notice, Path
+from mockdriver.validation.errors import NOTICE, WARNING, Message, Path
 from mockdriver.validation.models import Model
-
-_Warnings = Iterator[tuple[Path, str]]
 
 _PROVIDER = "cloud.provider"
 _TOPOLOGY = ("plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS",)
@@ -67,15 +66,17 @@ _CAPABILITY_REQUIREMENTS = {
 """The same for a capability that is added to those of a provider's real driver."""
 
 
-def unused_settings(model: ScenarioModel, plan: CloudPlan, store: Store, flags: Flags) -> _Warnings:
-    """Yield the path of each such setting, with a warning or a Notice."""
+def check_settings(
+    report: Report, model: ScenarioModel, plan: CloudPlan, store: Store, flags: Flags
+) -> None:
+    """Add a warning or a notice for each such setting."""
     for setting, text in unusable_settings(model.driver, store, flags).items():
-        yield from ((path, text) for path in _paths_of_changed(model, *setting.split(".")))
-    yield from _added_capabilities(model, flags)
-    yield from _driver_values(model.driver)
+        for path in _paths_of_changed(model, *setting.split(".")):
+            report.warn(path, text)
+    _check_added_capabilities(report, model, flags)
+    _check_driver_values(report, model.driver)
     for path, messages in _resources(model, plan, store):
-        yield from ((("cloud", *path, *filter(None, [key])), text) for key, text in messages)
-    yield from _surprising_defaults(model.cloud, store)
+        report.add_messages(("cloud", *path), messages)
 
 
 def resource_messages(resource: object, store: Store, loaded: LoadedScenario) -> Messages:
@@ -84,9 +85,9 @@ def resource_messages(resource: object, store: Store, loaded: LoadedScenario) ->
     for setting, text in unusable_settings(loaded.driver, store, loaded.flags).items():
         section, _, key = setting.partition(".*.")
         if section == _SECTIONS.get(type(resource)) and getattr(resource, key):
-            yield key, text
+            yield Message(key, text, WARNING)
     for text in reason_problems(getattr(resource, "health", ())):
-        yield "health", Notice(text)
+        yield Message("health", text, NOTICE)
 
 
 def _switches(driver: DriverModel) -> dict[str, bool]:
@@ -120,7 +121,7 @@ def _paths_of_changed(value: object, key: str, *rest: str) -> Iterator[Path]:
             yield step, *path
 
 
-def _added_capabilities(model: ScenarioModel, flags: Flags) -> _Warnings:
+def _check_added_capabilities(report: Report, model: ScenarioModel, flags: Flags) -> None:
     plain = DriverModel(provider_capabilities=model.driver.provider_capabilities)
     inherited = {"plugin.OFFLINE": False} | _switches(
         provider(model.cloud.provider).complete_driver(plain)
@@ -132,20 +133,22 @@ def _added_capabilities(model: ScenarioModel, flags: Flags) -> _Warnings:
         path = ("driver", "capabilities", *name.split("."))
         required = _CAPABILITY_REQUIREMENTS.get(name)
         if required and not any(map(switches.get, required)):
-            yield path, f"has no effect without {required[0]}"
+            report.warn(path, f"has no effect without {required[0]}")
         if name == "plugin.OFFLINE" and switches.get("plugin.ONLINE", True):
-            yield path, Notice("volumes still expand while they are in use, unless ONLINE is off")
+            report.warn(
+                path, "volumes still expand while they are in use, unless ONLINE is off", NOTICE
+            )
 
 
-def _driver_values(driver: DriverModel) -> _Warnings:
+def _check_driver_values(report: Report, driver: DriverModel) -> None:
     for index, option in enumerate(driver.ignored_mount_options):
         if (names := _mount_option_names(option)) != [option]:
             text = f"{quoted(option)} is not the name of a mount option, so nothing is ignored"
             hint = f"; write [{', '.join(map(quoted, names))}]" if names else ""
-            yield ("driver", "ignored_mount_options", index), text + hint
+            report.warn(("driver", "ignored_mount_options", index), text + hint)
     if driver.topology_keys is not None:
-        for key, text in placeholders("node_segments", driver.topology_keys.node_segments.values()):
-            yield ("driver", "topology_keys", key), text
+        values = driver.topology_keys.node_segments.values()
+        report.add_messages(("driver", "topology_keys"), placeholders("node_segments", values))
 
 
 def _mount_option_names(text: str) -> list[str]:
@@ -172,47 +175,51 @@ def _resources(
         for item in {item.instance.zone: item for item in group}.values():
             yield ("instances", index), check.of(item.instance)
             yield ("instances", index), _placeholders_in_ids(item)
+        yield ("instances", index), _unreached_zones(cloud.instances[index], store)
     for index, disk in enumerate(cloud.disks):
         yield ("disks", index), check.of(store.disks[disk.id])
         yield ("disks", index), placeholders("id", [disk.id])
+        yield ("disks", index), surprising_defaults(disk, store)
     for index, snapshot in enumerate(cloud.snapshots):
         yield ("snapshots", index), check.of(store.snapshots[snapshot.id])
 
 
 def _placeholders_in_ids(plan: InstancePlan) -> Messages:
     if NUMBER_PLACEHOLDER in plan.instance.id:
-        yield "id", f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
+        yield Message(
+            "id", f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count", WARNING
+        )
     else:
         yield from placeholders("", (plan.instance.id, *plan.network_interfaces, *plan.disk_ids()))
 
 
-def _surprising_defaults(cloud: CloudModel, store: Store) -> _Warnings:
-    node_zones = {instance.zone for instance in store.instances}
-    for index, disk in enumerate(cloud.disks):
-        zones = store.disks[disk.id].zones
-        if disk.zone is None and node_zones and node_zones.isdisjoint(zones):
-            yield ("cloud", "disks", index, "zone"), unreachable_zone_notice(zones[0])
-        if cloud.default_disk_type and "type" not in disk.model_fields_set:
-            text = "default_disk_type does not apply to a listed disk; set a type, or write null"
-            yield ("cloud", "disks", index, "type"), Notice(text)
-    for index, instance in enumerate(cloud.instances):
-        for zone in instance.zones[instance.count :]:
-            if zone not in store.zones:
-                text = f"count is too low to reach {quoted(zone)}, so the cloud lacks that zone"
-                yield ("cloud", "instances", index, "zones"), text
+def _unreached_zones(instance: InstanceModel, store: Store) -> Messages:
+    for zone in instance.zones[instance.count :]:
+        if zone not in store.zones:
+            text = f"count is too low to reach {quoted(zone)}, so the cloud lacks that zone"
+            yield Message("zones", text, NOTICE)
 
 
-def unreachable_zone_notice(zone: str) -> Notice:
-    return Notice(f"the disk is in {quoted(zone)} by default, where there is no instance")
+def surprising_defaults(disk: DiskModel, store: Store) -> Messages:
+    """Check the keys that a listed or added disk omits."""
+    zones = store.disks[disk.id].zones
+    if disk.zone is None and store.instances and not any(map(store.instances_in, zones)):
+        text = f"the disk is in {quoted(zones[0])} by default, where there is no instance"
+        yield Message("zone", text, NOTICE)
+    default = store.region.default_disk_type
+    is_chosen = default not in (None, provider(store.region.provider).cloud.default_disk_type)
+    if is_chosen and "type" not in disk.model_fields_set:
+        text = "default_disk_type does not apply to a listed or added disk"
+        yield Message("type", f"{text}; set a type, or write null", NOTICE)
 
 
-def untyped_instances(cloud: CloudModel) -> _Warnings:
+def check_untyped_instances(report: Report, cloud: CloudModel) -> None:
     """Point out the instances that omit `type` in a file that defines instance types."""
     nodes: dict[Path, Model | None] = {
         ("instances", n): item for n, item in enumerate(cloud.instances)
     }
     nodes["instance_template",] = cloud.instance_template
-    for path, node in nodes.items() if cloud.instance_types else ():
-        if node is not None and "type" not in node.model_fields_set:
+    for path, node in nodes.items():
+        if cloud.instance_types and node is not None and "type" not in node.model_fields_set:
             text = "has no type, and so no volume limit; set a type, or write `type: null`"
-            yield ("cloud", *path), Notice(text)
+            report.warn(("cloud", *path), text, NOTICE)

@@ -39,7 +39,7 @@ def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableS
     if scenario is None or report.errors:
         raise ScenarioErrors(report.errors)
     return PlayableScenario(
-        **vars(scenario) | {"warnings": report.warnings()},
+        **vars(scenario) | {"warnings": report.warnings(), "notices": report.notices()},
         story=_with_expanded_counts(steps, report.file),
         fault_origins=tuple(report.located(("faults", n), "") for n in range(len(scenario.faults))),
     )

@@ -33,6 +33,7 @@ from mockdriver.story.shorthands import MULTIPLIERS, with_small_counts
 from mockdriver.story.weak_steps import weak_points
 from mockdriver.validation.dropped_values import ignored
 from mockdriver.validation.errors import (
+    NOTICE,
     InvalidInput,
     Path,
     format_path,
@@ -238,8 +239,7 @@ class StoryReader:
             self._report.warn(path, ignored("hold", fault.hold))
         fault = fault.model_copy(update={"hold": barrier})
         self._report.add_all(path, compile_fault(fault)[1])
-        for key, text in unused_keys(fault):
-            self._report.warn((*path, key), text)
+        self._report.add_messages(path, unused_keys(fault))
         message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")
         return Request("create_fault", message)
 
@@ -276,7 +276,7 @@ class StoryReader:
         """Accept a real instance type that the provider adds on first use, or report an error."""
         assert self._store is not None
         known = self._names["instance type"]
-        new_type, warning = instance_types.resolve(self._store, name)
+        new_type, notice = instance_types.resolve(self._store, name)
         if new_type is None:
             problem = instance_types.unknown_type_error(self._store, name)
             # Also suggest the instance types that earlier steps have added.
@@ -285,8 +285,8 @@ class StoryReader:
             self._report.add(path, problem)
             return
         known[name] = None
-        if warning:
-            self._report.warn(path, warning)
+        if notice:
+            self._report.warn(path, notice, NOTICE)
 
     def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
         """Record the start or the collection of a background step.

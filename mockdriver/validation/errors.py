@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from enum import Enum
 from itertools import islice
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from mockdriver.deprecated import forward_names
 from mockdriver.message_text import COMPARED_NAMES, SHOWN_CHARACTERS, nearest, printable, quoted
@@ -57,16 +58,32 @@ class UnknownName:
         return "; ".join(filter(None, (self.text, choices, self.hint)))
 
 
-class Notice(str):
-    """A message about documented behavior that is easy to miss. It never fails a strict test."""
+class Severity(Enum):
+    """Each check chooses a severity by these rules. No interface changes it afterward."""
 
-    __slots__ = ()
+    WARNING = "warning"
+    """The input has no effect, or another effect than it says. This fails a strict test."""
+    NOTICE = "notice"
+    """The input works as documented, or the check has to guess. This fails no test."""
 
 
-class TakesEffect(str):
-    """A warning about an unusual setting that works as written, so a test may start with it."""
+WARNING, NOTICE = Severity.WARNING, Severity.NOTICE
 
-    __slots__ = ()
+
+class Message(NamedTuple):
+    """A comment on valid input. `key` names the field, or is empty for the whole input."""
+
+    key: str
+    text: str | UnknownName
+    severity: Severity
+
+    def __str__(self) -> str:
+        return f"{self.key}: {self.text}" if self.key else str(self.text)
+
+    def add_to(self, response: Any) -> None:
+        """Add this message to a response of the control API."""
+        messages = response.warnings if self.severity is WARNING else response.notices
+        messages.append(str(self))
 
 
 Problem = tuple[Path, str | UnknownName]

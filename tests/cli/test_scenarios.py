@@ -38,11 +38,11 @@ def test_check_validates_every_file_and_fails_if_any_is_invalid(
     (tmp_path / "odd.yaml").write_text("{scenario: odd, cloud: {zones: ['a b']}}\n")
     (tmp_path / "wrong.yaml").write_text(INVALID)
 
-    code, out, (warning, *errors) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
+    code, out, (notice, *errors) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
 
     assert code == 1
     assert out == ["odd.yaml: ok, 0 steps", "right.yaml: ok, 1 step"]
-    assert warning.startswith('warning: odd.yaml:1:17: cloud: "a b" is not a valid ')
+    assert notice.startswith('notice: odd.yaml:1:17: cloud: "a b" is not a valid ')
     positions = [line.split(": ")[0] for line in errors[:-1]]
     assert positions == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]
     assert 'did you mean "cloud"?' in errors[0]

@@ -82,7 +82,12 @@ def test_created_fault_round_trips_all_fields() -> None:
 
 
 def test_fault_message_fields_match_the_scenario_keys() -> None:
-    fields = set(faults_pb2.Fault.DESCRIPTOR.fields_by_name) - {"matched", "acted", "warnings"}
+    fields = set(faults_pb2.Fault.DESCRIPTOR.fields_by_name) - {
+        "matched",
+        "acted",
+        "warnings",
+        "notices",
+    }
     assert fields == set(FaultModel.key_spellings().values())
 
 

@@ -64,10 +64,10 @@ def test_filter_with_a_known_name_gets_no_warning(driver, filter):
     assert driver.control("Journal.ExpectCalls", filter=filter, never=True).warnings == []
 
 
-def test_fault_on_an_unknown_node_gets_a_warning(driver):
+def test_fault_on_an_unknown_node_gets_a_notice(driver):
     fault = {"rpc": "ControllerGetNodeInfo", "node_id": "worker-1", "code": "INTERNAL"}
 
-    assert driver.control("Faults.CreateFault", fault=fault).warnings == [
+    assert driver.control("Faults.CreateFault", fault=fault).notices == [
         'fault.node_id: unknown node "worker-1", did you mean "i-worker-1"?'
     ]
 

@@ -29,8 +29,8 @@ def endpoint():
 def verdicts(request, monkeypatch):
     """Return a function that plays setup steps followed by assertion steps.
 
-    For each assertion, it returns a verdict (`passes`, `warns` or `fails`) and the messages. If the
-    story does not load, the only verdict is `invalid`.
+    For each assertion, it returns a verdict (`passes`, `notice`, `warns` or `fails`) and the
+    messages. If the story does not load, the only verdict is `invalid`.
     """
     monkeypatch.setattr(
         targets, "make_server", partial(targets.make_server, journal_size=JOURNAL_SIZE)
@@ -53,6 +53,8 @@ def verdicts(request, monkeypatch):
 
 
 def classify(result):
+    if result.passed and result.outcome.notices and not result.warnings:
+        return "notice", str(result.outcome.notices)
     if not result.passed:
         return "fails", "; ".join(result.mismatches)
     return "warns" if result.warnings else "passes", "\n".join(map(str, result.warnings))
@@ -181,7 +183,7 @@ NO_DISKS = "add_fault: {rpc: CreateVolume, code: INTERNAL}"
         ),
         ([CREATE, "delete_volume: {volume: dtaa}"], "warns", 'did you mean "data"?'),
         ([CREATE, "unpublish: {volume: data, node: i-11}"], "warns", 'did you mean "i-1"?'),
-        ([CREATE, "attach: {instance: i-1, disk: dtaa}"], "warns", 'did you mean "data"?'),
+        ([CREATE, "attach: {instance: i-1, disk: dtaa}"], "notice", 'did you mean "data"?'),
         ([CREATE, "{list_mounts: {volume_id: dtaa}, expect: {count: 0}}"], "warns", '"data"?'),
         (["{delete_volume: {volume: gone}, expect: {code: OK}}"], "passes", ""),
         (["calls: {rpc: Probe, filter: {rpc: NodeGetInfo}, never: true}"], "warns", '"Probe" is'),
@@ -292,7 +294,7 @@ def test_wrong_expectation_of_a_background_step_never_passes(verdicts, wrong):
     ("volume", "expect", "expected"),
     [
         ("dtaa", "{}", "warns"),
-        ("dtaa", "{code: OK}", "warns"),
+        ("dtaa", "{code: OK}", "notice"),
         ("gone", "{}", "warns"),
         ("gone", "{code: OK}", "passes"),
         ("data", "{}", "passes"),

@@ -23,8 +23,8 @@ def cloud_of(text: str) -> Cloud:
     return build(loads(text if "\n" in text else f"scenario: x\ncloud: {text}"), VirtualRuntime())
 
 
-def warnings_of(cloud: str) -> list[str]:
-    return [str(line) for line in loads(f"scenario: x\ncloud: {cloud}", "f").warnings]
+def notices_of(cloud: str) -> list[str]:
+    return [str(line) for line in loads(f"scenario: x\ncloud: {cloud}", "f").notices]
 
 
 def test_kep_example_has_ten_disks_and_two_interfaces_in_25_slots() -> None:
@@ -63,15 +63,15 @@ def test_rate_limits_apply_after_loading() -> None:
         cloud.api.describe_disks(["d"], caller)
 
 
-def test_interfaces_over_the_slot_limit_are_created_with_a_warning() -> None:
+def test_interfaces_over_the_slot_limit_are_created_with_a_notice() -> None:
     lines = (
         "{instance_types: {t: {slots: 2, network_interfaces_share_slots: true}}, "
         "instances: [{id: a, type: t, network_interfaces: 3, boot_disk: b, attached: 1}]}"
     )
     assert InspectingOperator(cloud_of(lines).core).slot_users("a") == 5
-    (line,) = warnings_of(lines)
+    (line,) = notices_of(lines)
     assert line.startswith('f:2:92: cloud.instances[0]: instance "a" of type "t" uses 5 of 2')
-    assert warnings_of(lines.replace("slots: 2", "slots: 5")) == []
+    assert notices_of(lines.replace("slots: 2", "slots: 5")) == []
 
 
 def test_the_same_scenario_gives_the_same_cloud_under_any_runtime() -> None:

@@ -14,8 +14,8 @@ def limit(driver, node="i-1"):
     return driver.control("GetNodeInfo", node_id=node).max_volumes_per_node
 
 
-def warnings(driver):
-    return [str(item) for item in driver.control_server.loaded.warnings]
+def notices(driver):
+    return [str(item) for item in driver.control_server.loaded.notices]
 
 
 # `expected` is the max_volumes_per_node that NodeGetInfo reports for an instance with a boot disk
@@ -41,27 +41,27 @@ def warnings(driver):
         ("azure", "Standard_DS11_v2", 8),
     ],
 )
-def test_real_types_get_the_real_limit_without_a_warning(provider, type_, expected):
+def test_real_types_get_the_real_limit_without_a_notice(provider, type_, expected):
     instance = {"id": "i-1", "type": type_, "network_interfaces": 2}
     driver = ScenarioDriver(provider=provider, instances=instance)
-    assert (driver.node_info().max_volumes_per_node, warnings(driver)) == (expected, [])
+    assert (driver.node_info().max_volumes_per_node, notices(driver)) == (expected, [])
 
 
 @pytest.mark.parametrize(
     ("provider", "type_", "slots"),
     [("aws", "q9.large", 28), ("gcp", "q9-standard-2", 127), ("azure", "Standard_Q9", 16)],
 )
-def test_unknown_instance_family_gets_the_default_limit_and_a_warning(provider, type_, slots):
+def test_unknown_instance_family_gets_the_default_limit_and_a_notice(provider, type_, slots):
     hint = f"instance_types: {{{type_}: {{slots: {slots}}}}}"
     for cloud in (
         {"instances": {"count": 3, "type": type_}},
         {"instance_template": {"type": type_}},
     ):
-        (warning,) = warnings(ScenarioDriver(provider=provider, **cloud))
-        assert hint in warning
+        (notice,) = notices(ScenarioDriver(provider=provider, **cloud))
+        assert hint in notice
     instance = ScenarioDriver(provider=provider).control("AddInstance", id="i-1", type=type_)
     assert instance.slots == slots
-    assert hint in instance.warnings[0]
+    assert hint in instance.notices[0]
 
 
 def test_unknown_alibaba_instance_type_error_shows_how_to_define_the_type():

@@ -70,15 +70,15 @@ def test_number_of_node_patterns_that_are_checked_depends_on_the_cloud_size(monk
 
     loaded = loads(json.dumps({"scenario": "s", "cloud": cloud, "faults": faults}))
 
-    assert [item.path for item in loaded.warnings] == ["faults[3].node_id"]
+    assert [item.path for item in loaded.notices] == ["faults[3].node_id"]
 
 
-def test_each_use_of_a_pattern_that_matches_no_node_gets_a_warning():
+def test_each_use_of_a_pattern_that_matches_no_node_gets_a_notice():
     fault = "&f {rpc: NodeGetInfo, node_id: 'x-*', code: INTERNAL}"
 
     loaded = loads(f"scenario: s\nfaults: [{fault}, *f]")
 
-    assert [item.path for item in loaded.warnings] == ["faults[0].node_id", "faults[1].node_id"]
+    assert [item.path for item in loaded.notices] == ["faults[0].node_id", "faults[1].node_id"]
 
 
 def test_shared_topology_key_is_known_until_its_last_instance_is_gone():

@@ -1,4 +1,4 @@
-"""YAML that is easy to misread gets a warning or a helpful error."""
+"""YAML that is easy to misread gets a message or a helpful error."""
 
 from __future__ import annotations
 
@@ -18,21 +18,33 @@ from mockdriver.validation.errors import ScenarioErrors
         ("cloud: {instances: [{zone: true}]}", 'single string "true"'),
         ("cloud: {instances: [{boot_disk: None}]}", 'single string "None"'),
         ("cloud: {instances: [{attached: [a b]}]}", 'single string "a b"'),
-        ("cloud: {instances: [{id: 'i-{n}'}]}", "only if the instance has a count"),
         ("cloud:\n  instances:\n    id: ${NODE}", 'single string "${NODE}"'),
         ("cloud:\n  zones:\n  - a\n    - b", 'one value, "a - b"'),
         ("cloud: {instance_types: {t: {slots: }}}", "blank"),
         ("faults: [{rpc: Probe, hold: false}]", 'single string "false"'),
-        ("story:\n- calls:\n    code: ! OK\n    never: true", 'write "!OK" in quotes'),
+        ("cloud:\n  disks:\n  # - vol-1", ""),
         ("cloud: {instances: [{id: 'no', boot_disk: null, attached: ['a b']}]}", ""),
         ("cloud: {disks: [{id: d, tags: {name: yes}}]}", ""),
         ("about: two\n  lines\nfaults:\nstory:\n- release:", ""),
     ],
 )
-def test_only_easily_misread_yaml_gets_a_warning(text, expected):
-    warnings = [str(item) for item in loads(f"scenario: s\n{text}").warnings]
+def test_easily_misread_yaml_gets_only_a_notice(text, expected):
+    loaded = loads(f"scenario: s\n{text}")
 
-    assert expected in warnings[0] if expected else warnings == []
+    assert loaded.warnings == ()
+    assert expected in str(loaded.notices[0]) if expected else loaded.notices == ()
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("cloud: {instances: [{id: 'i-{n}'}]}", "only if the instance has a count"),
+        ("story:\n- calls:\n    code: ! OK\n    never: true", 'write "!OK" in quotes'),
+        ("faults: [{rpc: NodeGetInfo, node_id: , code: INTERNAL}]", "the condition is ignored"),
+    ],
+)
+def test_ignored_yaml_gets_a_warning(text, expected):
+    assert expected in str(loads(text).warnings[0])
 
 
 @pytest.mark.parametrize(

@@ -123,6 +123,18 @@ def test_a_fault_with_probability_zero_never_triggers():
         "faults: [{rpc: '*', node_id: NODE, delay: 1s}]",
         "faults: [{cloud_api: attach, request: {instance: NODE}, delay: 1s}]",
         "story: [hold: {rpc: NodeGetInfo, nodeId: NODE*}]",
+    ],
+)
+def test_unknown_node_in_a_fault_causes_a_notice(text):
+    assert "unknown node" not in str(loads(HEAD + text.replace("NODE", "i-1")).notices)
+    loaded = loads(HEAD + text.replace("NODE", "i-2"))
+    assert 'unknown node "i-2' in str(loaded.notices[-1])
+    assert loaded.warnings == ()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
         "story: [calls: {request: {node_id: NODE}, never: true}]",
         "story: [calls: {in_this_order: [node_id: NODE]}]",
         "story: [{register: {node: i-1}, expect: {node_id: NODE}}]",
@@ -136,4 +148,4 @@ def test_unknown_node_in_a_scenario_causes_a_warning(text):
 
 def test_a_fault_may_name_a_node_that_the_story_adds():
     text = "faults: [{rpc: '*', node_id: i-2, delay: 1s}]\nstory: [add_instance: {id: i-2}]"
-    assert loads(HEAD + text).warnings == ()
+    assert "unknown node" not in str(loads(HEAD + text).notices)

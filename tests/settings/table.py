@@ -440,7 +440,7 @@ OPTIONS = [
 WITHOUT_PROBE = {
     "It describes the file, and does not affect the driver": ["scenario", "about", "$schema"],
     "It is a test itself; see tests/play": ["story"],
-    "It is output only": ["Fault.matched", "Fault.acted", "Fault.warnings"],
+    "It is output only": ["Fault.matched", "Fault.acted", "Fault.warnings", "Fault.notices"],
     "It needs concurrent calls; see tests/driver": [
         "driver.batch_lookups",
         "cloud.api.*.max_ids",

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from mockdriver.cli.ctl.request_warnings import before_call
+from mockdriver.client import StrictModeError
 from mockdriver.scenario.flags import Flags
 from mockdriver.scenario.loader import loads
 from mockdriver.story import load as stories
@@ -20,11 +21,16 @@ NO_TOPOLOGY = {"driver.capabilities.plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS": Fa
 
 
 def messages_of(settings):
-    """Return the warnings and the notices that a test gets, from a started or a reused server."""
+    """Return the warnings and the notices that a test gets, by any way to load a scenario."""
     reused = server_with()
     reused.call("State.Reset", next_test={"scenario": {"yaml": json.dumps(scenario(settings))}})
     response = server_with(settings).call("State.GetServer")
     assert reused.call("State.GetServer") == response
+    loaded = reused.call("State.LoadScenario", yaml=json.dumps(scenario(settings)))
+    assert (loaded.warnings, loaded.notices) == (
+        response.scenario_warnings,
+        response.scenario_notices,
+    )
     return list(response.scenario_warnings), list(response.scenario_notices)
 
 
@@ -44,17 +50,23 @@ def messages_of(settings):
         ),
         ({"cloud.instances.0.topology": {ZONE_KEY: "z2"}}, '"z2" is ignored'),
         (GROUP | {"cloud.instances.0.topology": {"rack": "r{n}"}}, "{n} is not replaced"),
-        (GROUP | {"cloud.instances.0.zones": ["z1", "z2", "z3"]}, 'too low to reach "z3"'),
         ({"cloud.instances.0.boot_disk": "{node}-boot"}, "{node} is not replaced"),
         ({"cloud.instance_template.topology": {"host": "{node}"}}, "{node} is not replaced"),
         ({"cloud.disks.0.replica_zones": ["z1"]}, "the disk is zonal"),
         ({"cloud.instance_types.t": {"gpus": 1}}, "gpus: has no effect without slots"),
-        ({"cloud.snapshots.0.zones": ["z9"]}, 'unknown zone "z9"'),
-        ({"cloud.disks.0.type": "wide", "cloud.instances.1.zone": "z1"}, "only one zone"),
         ({"cloud.disks.0.boot": True, "cloud.disks.0.max_attachments": 2}, "on a boot disk"),
+        (
+            {
+                "cloud": {
+                    "provider": "azure",
+                    "instance_types": {"Standard_D2s_v3": {"slots": 1}},
+                    "instances": {"type": "standard_d2s_v3"},
+                }
+            },
+            'does not change "standard_d2s_v3"',
+        ),
         (FAULT | {"faults.0.seed": 1}, "seed: has no effect"),
         (FAULT | {"faults.0.node_id": ""}, "node_id: is blank"),
-        ({"faults": [FIRST, SECOND]}, "faults[1].calls: does not count"),
     ],
 )
 def test_unused_setting_warns(settings, text):
@@ -71,13 +83,18 @@ def test_unused_setting_warns(settings, text):
         (AWS | {"cloud.disk_types.GP3": {"capacity_gib": 0}}, 'does not change "gp3"'),
         ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
         ({"cloud.one_operation_per_instance": True}, "until transitions"),
-        ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed disk"),
+        ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed or added disk"),
         ({"cloud": {"disk_type_parameter": "sku"}}, "without disk_types"),
         (
             {"cloud": {"provider": "aws", "instance_types": {"m7i.xlarge": {"slots": 8}}}},
             "share_slots: defaults to true",
         ),
         ({"cloud.instance_types.t.gpus": 10, "cloud.instances.1.type": None}, "10 of 9 slots"),
+        (GROUP | {"cloud.instances.0.zones": ["z1", "z2", "z3"]}, 'too low to reach "z3"'),
+        ({"cloud.snapshots.0.zones": ["z9"]}, 'unknown zone "z9"'),
+        ({"cloud.disks.0.type": "wide", "cloud.instances.1.zone": "z1"}, "only one zone"),
+        ({"faults": [FIRST, SECOND]}, "faults[1].calls: does not count"),
+        ({"cloud.instance_template.topology": {ZONE_KEY: "z1"}}, '"z1" is ignored'),
         (FAULT | {"faults.0.node_id": "later"}, 'unknown node "later"'),
     ],
 )
@@ -112,8 +129,9 @@ def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
     ("given", "rpc", "fields", "kind", "text"),
     [
         ({}, "ChangeInstance", {"id": "a", "topology": {ZONE_KEY: "z2"}}, "warnings", "is ignored"),
-        ({}, "AddDiskSnapshot", {"id": "x", "disk": "v", "zones": "z9"}, "warnings", '"z9"'),
-        ({"faults": [FIRST]}, "CreateFault", SECOND, "warnings", "fault.calls"),
+        ({}, "AddDiskSnapshot", {"id": "x", "disk": "v", "zones": "z9"}, "notices", '"z9"'),
+        ({"faults": [FIRST]}, "CreateFault", SECOND, "notices", "fault.calls"),
+        ({"cloud.default_disk_type": "ssd"}, "AddDisk", {"id": "x"}, "notices", "added disk"),
         (EBS, "ChangeDisk", {"id": "v", "health.Slow": "DEGRADED"}, "warnings", "has no effect"),
         (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
         (AWS, "AddInstanceType", {"name": "m7i.xlarge", "slots": 8}, "notices", "share_slots"),
@@ -139,17 +157,24 @@ def test_request_gets_a_message(given, rpc, fields, kind, text):
 def test_ctl_explains_a_zero_limit_and_a_comma(capsys):
     assert before_call("CreateFault", {"fault": {"times": "0"}}) == []
     assert "notice: fault.times: 0 means no limit" in capsys.readouterr().err
-    [warning] = before_call("AddInstance", {"attached": ["a,b"]})
-    assert '"a,b" is read as one name' in warning
+    assert before_call("AddInstance", {"attached": ["a,b"]}) == []
+    assert '"a,b" is read as one name' in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("key", "value"),
     [("published", ["false"]), ("boot_disk", "None"), ("topology", {"rack": "null"})],
 )
-def test_ctl_warns_about_a_keyword_that_becomes_a_name(key, value):
-    [warning] = before_call("AddInstance", {"id": "none", key: value})
-    assert warning.startswith(f"{key}: ")
+def test_ctl_points_out_a_keyword_that_becomes_a_name(key, value, capsys):
+    assert before_call("AddInstance", {"id": "none", key: value}) == []
+    assert capsys.readouterr().err.startswith(f"notice: {key}: ")
+
+
+@pytest.mark.slow
+@pytest.mark.mockdriver(strict=True)
+def test_ignored_field_of_a_cloud_request_fails_a_strict_python_test(mockdriver):
+    with pytest.raises(StrictModeError, match="gpus: has no effect without slots"):
+        mockdriver.cloud.AddInstanceType(instance_type={"name": "free", "gpus": 1})
 
 
 @pytest.mark.slow

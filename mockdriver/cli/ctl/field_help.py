@@ -10,7 +10,7 @@ from mockdriver.cli.ctl.requests import FieldDescriptor, Method, fields_of
 from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_map, is_repeated
 
-OUTPUT_ONLY_FAULT_FIELDS = ("matched", "acted", "warnings")
+OUTPUT_ONLY_FAULT_FIELDS = ("matched", "acted", "warnings", "notices")
 """Fields of a Fault that the server sets.
 
 It ignores them in requests, so that a client can send back a fault that it has read.

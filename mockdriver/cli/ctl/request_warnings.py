@@ -33,7 +33,9 @@ def before_call(rpc: str, data: Data) -> list[str]:
             *(f"{name} is output only and was ignored" for name in ignored),
         ]
     if rpc.startswith(("Add", "Change")):
-        return list(_misread_names(data))
+        for text in _misread_names(data):
+            _print_notice(text)
+        return []
     if rpc in ("ListMounts", "GetTimeline"):
         return blank_warnings(data)
     at_least = 0 if data.get("at_least") in (0, "0") else None
@@ -44,7 +46,7 @@ def before_call(rpc: str, data: Data) -> list[str]:
 
 
 def _misread_names(data: Data) -> Iterator[str]:
-    """Warn about values such as `a,b` and `none`, which the server would take for one name."""
+    """Point out values such as `a,b` and `none`, which the server would take for one name."""
     for name, value in data.items():
         match value:
             case [str(text)] if "," in text:

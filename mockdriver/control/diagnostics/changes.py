@@ -141,7 +141,7 @@ class ChangeLog:
 
     def _complete(self, change: Change, request: Any, response: Any) -> Change:
         if change.rpc in ("CreateFault", "UpdateFault"):
-            fields = to_dict(response, "matched", "acted", "warnings")
+            fields = to_dict(response, "matched", "acted", "warnings", "notices")
             if fields.get("enabled"):
                 del fields["enabled"]
             return replace(_with_fault(change, response), summary=_summary(fields))

@@ -8,6 +8,7 @@ from typing import Any
 
 from mockdriver.message_text import quoted
 from mockdriver.scenario.document.tags import NULLS
+from mockdriver.validation.errors import NOTICE, WARNING, Message
 from mockdriver.validation.id_fields import ID_FIELDS, ID_LISTS
 from mockdriver.validation.keys import by_fold, fold
 
@@ -26,7 +27,9 @@ _KEYWORDS = _BOOLEANS | {"none", "nil", "undefined"}
 _SEPARATOR = re.compile(r"[\s,;]")
 _VARIABLE = re.compile(r"\$\{\w+\}|\$\(\w+\)|^\$[A-Z_]+$")
 
-EMPTY_BLOCK = 'YAML reads this as an empty string; quote a comparison, as in ">5"'
+EMPTY_BLOCK = Message(
+    "", 'YAML reads this as an empty string; quote a comparison, as in ">5"', WARNING
+)
 
 ORDINARY_WORD = re.compile(rf"(?!(?i:null|{'|'.join(_KEYWORDS)})$)[A-Za-z][\w./-]*", re.ASCII)
 """Matches text that is the same string with or without quotes, and never causes a warning.
@@ -35,15 +38,24 @@ Most keys and IDs match, so the reader and the writer test for it before their o
 """
 
 
-def scalar_warning(event: Any, path: Sequence[str | int]) -> str | None:
-    """Return a warning about the unquoted scalar at `path`, or None."""
-    text = event.value
+def scalar_warning(event: Any, path: Sequence[str | int]) -> Message | None:
+    """Return a message about the unquoted scalar at `path`, or None."""
     if event.tag == "!":
-        return f'YAML ignores "!" before a space; to negate, write {quoted("!" + text)} in quotes'
+        advice = f"to negate, write {quoted('!' + event.value)} in quotes"
+        return Message("", f'YAML ignores "!" before a space; {advice}', WARNING)
     if event.tag is not None or len(path) < 2:
         return None
+    if not event.value and _is_condition(path):
+        return Message("", "is blank, so the condition is ignored", WARNING)
+    guess = _possible_misreading(event, path)
+    return Message("", guess, NOTICE) if guess else None
+
+
+def _possible_misreading(event: Any, path: Sequence[str | int]) -> str | None:
+    text = event.value
     if not text:
-        return None if _is_verb(path) else "the value is blank; set one, or write null"
+        is_expected = _is_verb(path) or fold(str(path[-1])) in _ID_LISTS
+        return None if is_expected else "the value is blank; set one, or write null"
     is_multiline = event.end_mark is not None and event.end_mark.line > event.start_mark.line
     if is_multiline and path[-1] not in ("message", "name"):
         return f"several lines are read as one value, {quoted(text)}; check the indentation"
@@ -81,6 +93,15 @@ def is_id(path: Sequence[str | int]) -> bool:
     if isinstance(key, int):
         return parent in _ID_LISTS
     return fold(key) in _ID_KEYS and parent not in _USER_MAPS
+
+
+def _is_condition(path: Sequence[str | int]) -> bool:
+    """Return whether the key selects calls, or states what a step expects."""
+    return (
+        path[-1] in ("node_id", "calls", "expect")
+        and path[0] in ("faults", "story")
+        and not _is_verb(path)
+    )
 
 
 def _is_verb(path: Sequence[str | int]) -> bool:

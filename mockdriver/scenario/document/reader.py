@@ -23,7 +23,14 @@ from yaml import (
 from mockdriver.message_text import nearest, quoted
 from mockdriver.scenario.document import limits, pitfalls, syntax
 from mockdriver.scenario.document.tags import NULLS, apply_tag
-from mockdriver.validation.errors import MAX_ERRORS, InvalidInput, Path, Position, fatal_error
+from mockdriver.validation.errors import (
+    MAX_ERRORS,
+    InvalidInput,
+    Message,
+    Path,
+    Position,
+    fatal_error,
+)
 from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 
@@ -59,10 +66,10 @@ _NOT_A_SCENARIO = "this is a Kubernetes object, not a scenario; see `mockdriver 
 
 
 class Document(NamedTuple):
-    """The data of a scenario file, and warnings about YAML that may be misread."""
+    """The data of a scenario file, and messages about YAML that may be misread."""
 
     data: Any
-    warnings: tuple[tuple[Path, Position, str], ...] = ()
+    warnings: tuple[tuple[Path, Position, Message], ...] = ()
 
     def section(self, name: str) -> Any:
         """Return the value of a top-level key, or None. Matching ignores case, `_` and `-`."""
@@ -127,7 +134,7 @@ class _Reader:
     def __init__(self, text: str, file: str) -> None:
         self.mark: Mark | None = None
         self.path: list[str | int] = []
-        self.warnings: list[tuple[Path, Position, str]] = []
+        self.warnings: list[tuple[Path, Position, Message]] = []
         self._events = syntax.parse(text, file)
         self._anchors: dict[str, _Anchor | None] = {}
         """The anchors by name. An anchor is None while its first value is being read."""
@@ -205,9 +212,9 @@ class _Reader:
                 raise InvalidInput((), syntax.placeholder_error(f"{{{next(iter(value))}}}"))
         return value if event.tag is None else apply_tag(event.tag, value)
 
-    def _warn(self, text: str | None) -> None:
-        if text is not None and len(self.warnings) < MAX_ERRORS:
-            self.warnings.append((tuple(self.path), _position(self.mark), text))
+    def _warn(self, message: Message | None) -> None:
+        if message is not None and len(self.warnings) < MAX_ERRORS:
+            self.warnings.append((tuple(self.path), _position(self.mark), message))
 
     def _plain_scalar(self, text: str) -> str | None:
         if text in NULLS:
