@@ -14,14 +14,6 @@ def zones_in_use_first(store: Store) -> list[str]:
     return sorted((zone.name for zone in store.zones), key=lambda name: not store.zone_users(name))
 
 
-def default_disk_zone(store: Store) -> str:
-    """Return the default zone, unless it is the implied `<region>a` and the cloud lacks it."""
-    zone = store.region.default_zone
-    if zone in store.zones or zone != f"{store.region.region}a":
-        return zone
-    return next(iter(zones_in_use_first(store)), zone)
-
-
 def replicas_of(store: Store, disk: Disk) -> int:
     """Return the number of zones that a new disk of the same type would span."""
     type_ = store.disk_types.get(disk.type or "")

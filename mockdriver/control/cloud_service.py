@@ -23,7 +23,7 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
-from mockdriver.cloud.disk_defaults import default_disk_zone, with_replicas
+from mockdriver.cloud.disk_defaults import with_replicas
 from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
@@ -52,9 +52,10 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
 from mockdriver.scenario.joining import plan_from_template
-from mockdriver.scenario.locations import usable_zone_in_id
+from mockdriver.scenario.locations import listed_disks, zone_for
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.resource_warnings import zone_in_id_notices
 from mockdriver.scenario.unused_settings import resource_messages, surprising_defaults
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import NOTICE, InvalidInput, Message
@@ -356,7 +357,8 @@ class CloudService:
         if template is not None and self._state.joins(request.id):
             plan = plan_from_template(cloud, template, request.id, fields)
         else:
-            zone = usable_zone_in_id(cloud, request.id) or cloud.settings.default_zone
+            with cloud.core as store:
+                zone = zone_for(store, request.id, listed_disks(model))
             plan = plan_instance(model, request.id, zone=zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
@@ -466,7 +468,7 @@ class CloudService:
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(DiskModel, _new_resource_fields(request))
         cloud = self._state.cloud
-        zone = model.zone or usable_zone_in_id(cloud, model.id) or cloud.inspect(default_disk_zone)
+        zone = model.zone or cloud.inspect(lambda store: zone_for(store, model.id))
         disk = record(Disk, model, zone=zone)
         if not request.no_replica_zones:
             disk = cloud.inspect(lambda store: with_replicas(store, disk))
@@ -553,7 +555,9 @@ class CloudService:
                 text += f"{single_quoted(request.instance)} while this call waited for it"
                 raise AttachmentGone(text)
             attachment = settled
-        return self._describe(lambda _: attachment)
+        with self._state.cloud.core as store:
+            notices = list(zone_in_id_notices(store, "disk", store.disks.get(request.disk)))
+        return _with_messages(self._describe(lambda _: attachment), notices)
 
     def Detach(self, request: pb.DetachRequest, caller: CallContext) -> pb.DetachResponse:
         required(request, "instance", "disk")

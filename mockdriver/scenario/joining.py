@@ -18,7 +18,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import add_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
-from mockdriver.scenario.locations import usable_zone_in_id, zone_in_id
+from mockdriver.scenario.locations import usable_zone_in_ids, zone_in_id
 from mockdriver.scenario.plans import InstancePlan, plan_instance
 from mockdriver.scenario.report import Report
 from mockdriver.validation.errors import NOTICE, InvalidInput, unknown_name_error
@@ -197,7 +197,7 @@ def plan_from_template(
 def _zone_in_path(cloud: Cloud, template: InstanceTemplate, node: str) -> str | None:
     """Return the zone of an ID such as `projects/p/zones/ZONE/instances/n`, if it is allowed."""
     zone = zone_in_id(node)
-    if zone in (template.zones or [usable_zone_in_id(cloud, node)]):
+    if zone in (template.zones or [cloud.inspect(lambda store: usable_zone_in_ids(store, [node]))]):
         return zone
     if zone:
         _log.warning("instance_template does not allow the zone in the node ID %s", quoted(node))

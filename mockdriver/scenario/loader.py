@@ -101,14 +101,16 @@ def read_scenario(
 def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
     """Apply the locations that names imply, unless the rest of the file contradicts them.
 
-    For example, an instance cannot move to the zone in its ID if its disk is in another zone. It
-    then stays in the default zone, and gets a notice.
+    If the file is invalid either way, its errors are those of the located cloud.
     """
-    if (candidate := located(model)) is not model:
+
+    def is_valid(cloud: CloudModel) -> bool:
         with suppress(ScenarioErrors):
-            if _build_checked(candidate, Report(report.text, report.file, report.document)):
-                return candidate
-    return model
+            return bool(_build_checked(cloud, Report(report.text, report.file, report.document)))
+        return False
+
+    candidate = located(model)
+    return candidate if candidate is model or is_valid(candidate) or not is_valid(model) else model
 
 
 def _build_checked(model: CloudModel, report: Report) -> tuple[CloudPlan, Cloud] | None:

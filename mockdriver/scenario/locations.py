@@ -6,14 +6,11 @@ With a provider, `zone: eu-west-2a` selects the region `eu-west-2`, and the ID
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
-from typing import TypeVar
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from mockdriver.cloud import Cloud
-from mockdriver.scenario.cloud_model import CloudModel, DiskModel, InstanceModel
+from mockdriver.cloud.store import Store
+from mockdriver.scenario.cloud_model import CloudModel, NewInstance
 from mockdriver.scenario.provider_model import provider
-
-_Resource = TypeVar("_Resource", InstanceModel, DiskModel)
 
 
 def zone_in_id(id: str) -> str:
@@ -21,38 +18,99 @@ def zone_in_id(id: str) -> str:
     return id.partition("/zones/")[2].partition("/")[0]
 
 
-def usable_zone_in_id(cloud: Cloud, id: str) -> str | None:
-    """Return the zone in an ID, if the cloud has that zone or can add it."""
-    zone, region = zone_in_id(id), cloud.settings
-    is_further = provider(region.provider).is_further_zone(zone, region.region)
-    return zone if (is_further and not region.zones_are_fixed) or zone in cloud.zones() else None
+def zone_for(store: Store, id: str, disks: Sequence[str] = ()) -> str:
+    """Return the zone of a resource that is added without one. `disks` will be attached to it."""
+    region = store.region
+    if zone := usable_zone_in_ids(store, [id, *disks]):
+        existing = filter(None, map(store.disks.get, disks))
+        return next((disk.zone for disk in existing if zone not in disk.zones), zone)
+    # In a state file of 0.6.0 or earlier, the default can be a zone that the cloud never had.
+    if region.default_zone == f"{region.region}a" and region.default_zone not in store.zones:
+        return next((instance.zone for instance in store.instances), region.default_zone)
+    return region.default_zone
+
+
+def usable_zone_in_ids(store: Store, ids: Iterable[str]) -> str | None:
+    """Return the first zone in the IDs that the cloud has or can add."""
+    region = store.region
+    zones = [zone.name for zone in store.zones]
+    return _first_usable(ids, zones, region.provider, is_fixed=region.zones_are_fixed)
+
+
+def _first_usable(
+    ids: Iterable[str], known: Collection[str], provider_name: str, *, is_fixed: bool
+) -> str | None:
+    for zone in filter(None, map(zone_in_id, ids)):
+        if zone in known or (not is_fixed and provider(provider_name).region_of(zone)):
+            return zone
+    return None
+
+
+def listed_disks(instance: NewInstance) -> list[str]:
+    """Return the IDs of the disks that an instance names."""
+    ids = [instance.boot_disk] if isinstance(instance.boot_disk, str) else []
+    for disks in (instance.attached, instance.published):
+        if not isinstance(disks, int):
+            ids += disks
+    return ids
 
 
 def located(cloud: CloudModel) -> CloudModel:
     """Fill in the zones that IDs name, and the region that zones name, unless they are set."""
-    profile, known = provider(cloud.provider), set(_named_zones(cloud))
-    instances = tuple(_with_zone_of_id(item, cloud, known) for item in cloud.instances)
-    disks = tuple(_with_zone_of_id(item, cloud, known) for item in cloud.disks)
-    result = cloud.model_copy(update={"instances": instances, "disks": disks})
+    profile, result = provider(cloud.provider), _with_zones_of_ids(cloud)
     zones = [zone for zone in dict.fromkeys(_named_zones(result)) if profile.region_of(zone)]
     regions = [profile.region_of(zone) for zone in zones]
     update = {}
     if zones and "region" not in cloud.model_fields_set and profile.cloud.region not in regions:
         update["region"] = regions[0]
-    if not update and (instances, disks) == (cloud.instances, cloud.disks):
-        return cloud
-    if zones and not (cloud.zones or cloud.default_zone):
-        update["default_zone"] = zones[0]  # Resources without a zone stay next to the others.
-    return result.model_copy(update=update)
+    is_only_in_ids = len(zones) == 1 and not any(_named_zones(cloud))
+    if (update or is_only_in_ids) and not (cloud.zones or cloud.default_zone):
+        update["default_zone"] = zones[0]  # Resources without a zone stay next to the pasted one.
+    return result.model_copy(update=update) if update or result != cloud else cloud
 
 
-def _with_zone_of_id(resource: _Resource, cloud: CloudModel, known: Collection[str]) -> _Resource:
-    zone = zone_in_id(resource.id or "")
-    if not zone or resource.zone or getattr(resource, "zones", None):
-        return resource
-    if zone in known or provider(cloud.provider).region_of(zone):
-        return resource.model_copy(update={"zone": zone})
-    return resource
+def _with_zones_of_ids(cloud: CloudModel) -> CloudModel:
+    """Put resources in the zones of their IDs, but never apart from what is attached to them."""
+    known = set(_named_zones(cloud))
+    is_fixed = bool(cloud.zones) and cloud.zones_are_fixed is not False
+    disks_of = _attached_disks(cloud)
+    placed = {disk.id: disk.zone for disk in cloud.disks if disk.zone}
+    for item, ids in zip(cloud.instances, disks_of, strict=True):
+        if item.zone:
+            placed |= dict.fromkeys(ids, item.zone)
+
+    def zone_of(id: str, disks: Sequence[str]) -> str | None:
+        zone = _first_usable([id, *disks], known, cloud.provider, is_fixed=is_fixed)
+        if zone:
+            zone = next((placed[disk] for disk in disks if disk in placed), zone)
+            placed.update(dict.fromkeys(disks, zone))
+        return zone
+
+    instances = list(cloud.instances)
+    for index, item in enumerate(instances):
+        if not (item.zone or item.zones) and (zone := zone_of(item.id or "", disks_of[index])):
+            instances[index] = item.model_copy(update={"zone": zone})
+    disks = list(cloud.disks)
+    for index, disk in enumerate(disks):
+        if not disk.zone and (zone := zone_of("", [disk.id])):
+            disks[index] = disk.model_copy(update={"zone": zone})
+    return cloud.model_copy(update={"instances": tuple(instances), "disks": tuple(disks)})
+
+
+def _attached_disks(cloud: CloudModel) -> list[list[str]]:
+    """Return the IDs of the zonal disks that must be in the zone of each entry of `instances`."""
+    profile = provider(cloud.provider)
+    types = {name: profile.disk_type(name, model) for name, model in cloud.disk_types.items()}
+    wide = {name for name, item in (profile.cloud.disk_types | types).items() if item.replicas > 1}
+    regional = {disk.id for disk in cloud.disks if disk.replica_zones or disk.type in wide}
+    others: dict[str | None, list[str]] = {}
+    for attachment in cloud.attachments:
+        if not attachment.force:
+            others.setdefault(attachment.instance, []).append(attachment.disk)
+    return [
+        [id for id in (*listed_disks(item), *others.get(item.id, ())) if id not in regional]
+        for item in cloud.instances
+    ]
 
 
 def _named_zones(cloud: CloudModel) -> Iterator[str]:

@@ -55,6 +55,7 @@ class CloudPlan(NamedTuple):
 
     model: CloudModel
     instances: list[InstancePlan]
+    default_zone: str
 
 
 def plan_cloud(model: CloudModel) -> CloudPlan:
@@ -65,16 +66,17 @@ def plan_cloud(model: CloudModel) -> CloudPlan:
     ):
         if count > limit:
             raise InvalidInput((), f"the cloud has {count} {noun}; the limit is {limit}")
-    model = provider(model.provider).complete(model)
-    return CloudPlan(model, list(_plan_instances(model)))
+    profile, default_zone = provider(model.provider), _default_zone(model)
+    model = profile.complete(model, default_zone)
+    return CloudPlan(model, list(_plan_instances(model, default_zone)), default_zone)
 
 
-def _plan_instances(cloud: CloudModel) -> Iterator[InstancePlan]:
+def _plan_instances(cloud: CloudModel, default_zone: str) -> Iterator[InstancePlan]:
     """Yield the instances of a `cloud` section, with the boot disks that its provider adds."""
     region = Region(cloud.region, id_formats=provider(cloud.provider).id_formats)
     position, template = 0, region.id_formats.instance
     for source, model in enumerate(cloud.instances):
-        zones = model.zones or (model.zone or default_zone(cloud),)
+        zones = model.zones or (model.zone or default_zone,)
         for number in range(model.count_from, model.count_from + (model.count or 1)):
             position += 1
             id_number = None if model.count is None else number
@@ -106,8 +108,25 @@ def plan_instance(
     )
 
 
-def default_zone(cloud: CloudModel) -> str:
-    return cloud.default_zone or (cloud.zones[0] if cloud.zones else f"{cloud.region}a")
+def _default_zone(cloud: CloudModel) -> str:
+    """Return the zone of the resources that name none.
+
+    Unless the file chooses it, this is the region's first zone or, if every node is in another
+    zone, that of the first node.
+    """
+    if cloud.default_zone or cloud.zones:
+        return cloud.default_zone or cloud.zones[0]
+    profile = provider(cloud.provider)
+    region = cloud.region if "region" in cloud.model_fields_set else profile.cloud.region
+    first = next(iter(profile.zones), "{region}a").format(region=region)
+    in_use = [
+        zone
+        for item in cloud.instances
+        for zone in item.zones[: item.count] or [item.zone or first]
+    ]
+    if cloud.instance_template is not None:
+        in_use += cloud.instance_template.zones or [first]
+    return first if first in in_use or not in_use else in_use[0]
 
 
 def _resource_count(cloud: CloudModel) -> int:

@@ -59,6 +59,8 @@ class Provider(Model):
     """The default of `driver.topology_keys`."""
     zones: tuple[str, ...] = ()
     """The default zones. `{region}` expands to the region's name."""
+    zones_by_region: dict[str, tuple[str, ...]] = Field(default_factory=dict)
+    """Exceptions to `zones`."""
     zone_suffixes: str | None = None
     """A regular expression for what follows the region's name in a well-formed zone."""
     region_names: str | None = None
@@ -127,6 +129,13 @@ class Provider(Model):
         match = re.fullmatch(f"({self.region_names})(?:{self.zone_suffixes})", zone, re.ASCII)
         return match[1] if match else None
 
+    def is_in_other_region(self, zone: str, region: str) -> bool:
+        """Return whether a name ends like one of the provider's zones, but not of `region`."""
+        ending = self.zone_suffixes and re.search(f"(?<=..)(?:{self.zone_suffixes})$", zone)
+        return bool(ending) and not re.fullmatch(
+            f"{re.escape(region)}(?:{self.zone_suffixes})", zone
+        )
+
     def name_parts(self, name: str) -> dict[str, str] | None:
         """Split the name of an instance type, or return None if it is not well formed."""
         match = self.instance_names and re.fullmatch(self.instance_names, name, re.ASCII)
@@ -171,7 +180,7 @@ class Provider(Model):
     def disk_type(self, name: str, overrides: DiskTypeModel | None = None) -> DiskTypeModel:
         return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), overrides)
 
-    def complete(self, overrides: CloudModel) -> CloudModel:
+    def complete(self, overrides: CloudModel, default_zone: str = "") -> CloudModel:
         """Fill in everything that a scenario's `cloud` section leaves to the provider."""
         cloud = _merged(CloudModel.model_construct(), self.cloud, overrides)
         limits = self.rate_limits if cloud.provider_rate_limits else {}
@@ -191,6 +200,9 @@ class Provider(Model):
         }
         if not cloud.zones:
             update["zones"] = tuple(zone.format(region=cloud.region) for zone in self.zones)
+            real = self.zones_by_region.get(cloud.region, ())
+            if default_zone in real and not cloud.zones_are_fixed:
+                update["zones"] = real
             update["zones_are_fixed"] = bool(cloud.zones_are_fixed)
         return cloud.model_copy(update=update)
 

@@ -86,6 +86,9 @@ class ResourceWarnings:
 
     def _instance(self, instance: Instance) -> Messages:
         yield from self._location(instance)
+        for item in self._store.attachments_on(instance.id):
+            if zone_in_id(item.disk):
+                yield from zone_in_id_notices(self._store, "", self._store.disks[item.disk])
         yield from self._topology(instance.topology, instance.zone)
         type_, key = self._store.type_of(instance), self._instance_key
         if key not in instance.topology and key not in type_.topology:
@@ -124,24 +127,15 @@ class ResourceWarnings:
 
     def _location(self, resource: Instance | Disk) -> Messages:
         yield from self.zones("zone", [resource.zone])
-        named = zone_in_id(resource.id)
-        if named != resource.zone and (
-            named in self._store.zones or self._provider.region_of(named)
-        ):
-            yield Message(
-                "id",
-                f"names the zone {quoted(named)}, but the zone is {quoted(resource.zone)}",
-                NOTICE,
-            )
+        yield from zone_in_id_notices(self._store, "id", resource)
 
     def zones(self, key: str, zones: Iterable[str]) -> Messages:
         region = self._store.region.region
         for zone in zones:
             yield from placeholders(key, [zone])
-            if self._provider.region_of(zone) not in (None, region):
-                yield Message(
-                    key, f"{quoted(zone)} is not in the cloud's region, {quoted(region)}", NOTICE
-                )
+            if self._provider.is_in_other_region(zone, region):
+                text = f"{quoted(zone)} is not in the cloud's region, {quoted(region)}"
+                yield Message(key, f"{text}; cloud.region sets the region", NOTICE)
 
     def _topology(self, segments: Mapping[str, str], *zones: str) -> Messages:
         """Check the extra segments of a resource that is in `zones`, or else in any zone."""
@@ -156,6 +150,14 @@ class ResourceWarnings:
                     yield Message("topology", f"{ignored} zone; set the zone instead", severity)
             elif key == self._region_key and value != self._store.region.region:
                 yield Message("topology", f"{ignored} region; set cloud.region instead", WARNING)
+
+
+def zone_in_id_notices(store: Store, key: str, resource: Instance | Disk | None) -> Messages:
+    if resource is None or (named := zone_in_id(resource.id)) == resource.zone:
+        return
+    if named in store.zones or provider(store.region.provider).region_of(named):
+        text = f"{quoted(resource.id)} names the zone {quoted(named)}"
+        yield Message(key, f"{text}, but is in {quoted(resource.zone)}", NOTICE)
 
 
 def placeholders(key: str, values: Iterable[str]) -> Messages:

@@ -19,6 +19,8 @@ from tests.settings.probes import (
 )
 
 IN_C = "projects/p/zones/us-central1-c/instances/n"
+DISK_IN_A, DISK_IN_C = (f"projects/p/zones/us-central1-{zone}/disks/d" for zone in "ac")
+IN_1B = "provider: aws, instances: {id: a, zone: us-east-1b}"
 LIMITED = (
     "default_disk_type: ssd, disk_types: {ssd: {}}, "
     "instance_types: {t: {disk_types: {ssd: 1}}}, disks: [{id: v, type: ssd}]"
@@ -61,6 +63,40 @@ def hyperdisks(name):
         ),
         (f"provider: gcp, zones: [z], instances: {{id: {IN_C}}}", label("zone", IN_C), "z"),
         ("provider: gcp", after("AddInstance", label("zone", IN_C), id=IN_C), "us-central1-c"),
+        (IN_1B + ", disks: [v]", publish(), "OK"),
+        (IN_1B + ", disks: [v], region: us-east-1", publish(), "OK"),
+        (IN_1B + ", disks: [v], default_zone: us-east-1a", labels(volume()), ["us-east-1a"]),
+        (IN_1B, after("AddDisk", publish(), id="v"), "OK"),
+        ("instances: {zone: z1}", after("AddInstance", label("zone"), id="a"), "z1"),
+        ("instances: [{zone: z1}, {id: a}]", label("zone"), "region-1a"),
+        ("instances: [{id: a, zone: z1}, {}], disks: [v]", publish(), "OK"),
+        (
+            f"provider: gcp, instances: [{{id: a}}, {{zone: us-central1-b}}], disks: {DISK_IN_A}",
+            publish(DISK_IN_A),
+            "OK",
+        ),
+        (f"provider: gcp, instances: {{id: a}}, disks: {DISK_IN_C}", publish(DISK_IN_C), "OK"),
+        (
+            f"provider: gcp, instances: {{published: {DISK_IN_C}}}",
+            labels(volume(DISK_IN_C)),
+            ["us-central1-c"],
+        ),
+        (
+            "provider: gcp",
+            after("AddInstance", label("zone"), id="a", published=[DISK_IN_C]),
+            "us-central1-c",
+        ),
+        (
+            f"provider: gcp, disks: {DISK_IN_C}, "
+            f"instances: [{{zone: us-central1-a, attached: {DISK_IN_C}}}, {{id: {IN_C}}}]",
+            label("zone", IN_C),
+            "us-central1-c",
+        ),
+        (
+            "provider: gcp, instances: {zone: us-east1-b}",
+            labels(create(parameters={"replication-type": "regional-pd"})),
+            ["us-east1-b", "us-east1-c"],
+        ),
         ("instance_template: {zones: [z1, z2]}", labels(create()), ["z1"]),
         ("instance_template: {zones: [z1, z2]}, disks: [v]", labels(volume()), ["z1"]),
         ("provider: aws, instance_template: {zones: us-east-1b}", labels(create()), ["us-east-1b"]),
@@ -102,6 +138,15 @@ def test_derived_value_also_survives_an_export(cloud, probe, expected):
 def test_suggestion_is_the_same_instance_type(provider, typed, real):
     with pytest.raises(ScenarioErrors, match=f'did you mean "{real}"'):
         loads(f"cloud: {{provider: {provider}, instances: {{type: {typed}}}}}")
+
+
+def test_typo_causes_no_error_about_the_zone_of_another_instance():
+    instances = f"[{{id: {IN_C}, attached: d}}, {{type: n2standard4}}]"
+    with pytest.raises(ScenarioErrors) as raised:
+        loads(
+            f"cloud: {{provider: gcp, instances: {instances}, disks: {{id: d, zone: us-central1-c}}}}"
+        )
+    assert [error.path for error in raised.value.errors] == ["cloud.instances[1].type"]
 
 
 def test_attach_limit_is_the_number_of_free_slots():

@@ -79,6 +79,8 @@ def test_unused_setting_warns(settings, text):
     [
         ({"cloud.instances.0.id": "p/zones/z2/instances/a"}, 'names the zone "z2"'),
         (AWS | {"cloud.region": "us-east-1", "cloud.disks.0.zone": "eu-west-2a"}, "not in the"),
+        ({"cloud.instances.0.published": "p/zones/z2/disks/d"}, 'names the zone "z2"'),
+        ({"cloud.provider": "azure", "cloud.instances.0.zone": "usgovvirginia-1"}, "cloud.region"),
         (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
         (AWS | {"cloud.disk_types.GP3": {"capacity_gib": 0}}, 'does not change "gp3"'),
         ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
@@ -135,7 +137,8 @@ def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
         (EBS, "ChangeDisk", {"id": "v", "health.Slow": "DEGRADED"}, "warnings", "has no effect"),
         (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
         (AWS, "AddInstanceType", {"name": "m7i.xlarge", "slots": 8}, "notices", "share_slots"),
-        (AWS, "AddDisk", {"id": "x"}, "notices", "there is no instance"),
+        ({"cloud.default_zone": "z3"}, "AddDisk", {"id": "x"}, "notices", "there is no instance"),
+        ({}, "Attach", {"instance": "a", "disk": "p/zones/z2/d"}, "notices", 'is in "z1"'),
         ({"cloud.provider": "azure"}, "AddDiskType", {"name": "Premium_ZRS"}, "notices", "had 3"),
         ({}, "ChangeCloudSettings", {"one_operation_per_instance": 1}, "notices", "transitions"),
         (

@@ -5,6 +5,10 @@ date: "2026-12-25"
 topology_keys: {zone: topology.gke.io/zone}
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-a", "{region}-b", "{region}-c"]
+# The regions without a zone "a", from memory.
+zones_by_region:
+  europe-west1: [europe-west1-b, europe-west1-c, europe-west1-d]
+  us-east1: [us-east1-b, us-east1-c, us-east1-d]
 zone_suffixes: '-[a-z]'
 region_names: '[a-z]+-(north|south|east|west|central)+\d+'
 # The ID formats are in pkg/common/utils.go. A project of 30 characters and a disk name of 63 (the
