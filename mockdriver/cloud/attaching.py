@@ -5,6 +5,7 @@ These functions operate on a `Store`. The caller must hold the cloud's lock.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
@@ -81,26 +82,37 @@ def attach(
 def attach_stuck(
     store: Store, disk_id: str, instance_id: str, tags: Mapping[str, str]
 ) -> Attachment:
-    """Accept an attach to a full instance. It waits for a slot until the region's timeout."""
+    """Accept an attach to a full instance. It waits until `resume_stuck` finds a slot for it.
+
+    Nothing happens when it is due. That time only tells the driver when to give up.
+    """
     timeout = Transition(after_seconds=store.region.stuck_attach_timeout_seconds)
     tags = {**tags, STUCK_TAG: "true"}
     return attach(store, disk_id, instance_id, tags=tags, transition=timeout, force=True)
 
 
-def has_slot(store: Store, stuck: Attachment) -> bool:
-    """Return whether a stuck attachment now fits. The oldest one gets the first free slot."""
-    instance, disk_type = store.instances[stuck.instance], store.disks[stuck.disk].type
+def resume_stuck(store: Store, instance_id: str, start_seconds: float) -> list[Attachment]:
+    """Start the usual transition of the stuck attaches that now fit, oldest first. Return them."""
+    instance, stuck = store.instances[instance_id], store.stuck_on(instance_id)
     type_ = store.type_of(instance)
-    types_of_newer = [
-        store.disks[item.disk].type
-        for item in store.in_transition(instance.id)
-        if item.is_stuck and item.number > stuck.number
-    ]
-    if disk_type is not None and disk_type in type_.disk_types:
-        users = store.disk_type_users(instance, disk_type) - types_of_newer.count(disk_type)
-        if users > type_.disk_types[disk_type]:
-            return False
-    return type_.slots is None or store.slot_users(instance) - len(types_of_newer) <= type_.slots
+    # The store counts a stuck attachment as the user of a slot.
+    waiting = Counter(store.disks[item.disk].type or "" for item in stuck)
+    resumed = []
+    for item in stuck:
+        used = store.slot_users(instance) - waiting.total()
+        if (type_.slots is not None and used >= type_.slots) or _blocker(store, instance_id):
+            break
+        disk_type = store.disks[item.disk].type or ""
+        used_by_type = store.disk_type_users(instance, disk_type) - waiting[disk_type]
+        if disk_type in type_.disk_types and used_by_type >= type_.disk_types[disk_type]:
+            continue
+        waiting[disk_type] -= 1
+        pending = store.region.transitions.attach.begin(start_seconds)
+        state = AttachmentState.ATTACHING if pending else AttachmentState.ATTACHED
+        tags = {key: value for key, value in item.tags.items() if key != STUCK_TAG}
+        store.attachments.put(replace(item, state=state, pending=pending, tags=tags))
+        resumed.append(item)
+    return resumed
 
 
 def adopt(
@@ -155,24 +167,26 @@ def detach(
 
 
 def settle(store: Store) -> None:
-    """Complete all timed transitions that are due."""
-    for item in store.due():
-        finish(store, item)
+    """Complete all timed transitions that are due, and those that this makes due."""
+    while due := store.due():
+        for item in sorted(due, key=_due_seconds):
+            finish(store, item)
+            if isinstance(item, Attachment) and store.stuck_on:
+                resume_stuck(store, item.instance, _due_seconds(item))
+
+
+def _due_seconds(item: Transitioning) -> float:
+    return (item.pending and item.pending.due_seconds) or 0.0
 
 
 def finish(store: Store, item: Transitioning) -> None:
-    """Complete a transition: finish the attach or detach, or mark the snapshot as ready.
-
-    A stuck attachment that still has no slot is removed.
-    """
+    """Complete a transition: finish the attach or detach, or mark the snapshot as ready."""
     if isinstance(item, DiskSnapshot):
         store.change_pending(item, None)
-    elif item.state is AttachmentState.DETACHING or (item.is_stuck and not has_slot(store, item)):
+    elif item.state is AttachmentState.DETACHING:
         store.remove_attachment(item)
-    else:
-        tags = {key: value for key, value in item.tags.items() if key != STUCK_TAG}
-        attached = replace(item, state=AttachmentState.ATTACHED, pending=None, tags=tags)
-        store.attachments.put(attached)
+    elif not item.is_stuck:
+        store.attachments.put(replace(item, state=AttachmentState.ATTACHED, pending=None))
 
 
 def read(store: Store, item: Transitioning) -> None:
@@ -207,11 +221,17 @@ def _check_other_attachments(
 
 def check_idle(store: Store, instance_id: str) -> None:
     """Raise InstanceBusy if the cloud allows one operation per instance and one is in progress."""
+    if item := _blocker(store, instance_id):
+        raise InstanceBusy(instance_id, item.disk)
+
+
+def _blocker(store: Store, instance_id: str) -> Attachment | None:
     if store.region.one_operation_per_instance:
         for item in store.in_transition(instance_id):
             # A stuck attach must not block the detach that would free a slot for it.
             if item.state is not AttachmentState.BUSY and not item.is_stuck:
-                raise InstanceBusy(instance_id, item.disk)
+                return item
+    return None
 
 
 def check_zone(disk: Disk, instance: Instance) -> None:

@@ -62,10 +62,10 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
         if not lag_seconds or (changed := previous or record) is None:
             return
         changed_at = now_seconds
-        if isinstance(previous, Attachment) and previous.pending and previous.pending.due_seconds:
+        if (due_seconds := _due_seconds(previous)) is not None:
             # The store completes a transition only on the next access, possibly long after it was
             # due. Measure the lag from the due time, when the change logically happened.
-            changed_at = min(now_seconds, previous.pending.due_seconds)
+            changed_at = min(now_seconds, due_seconds)
         self.add(changed.instance, (position, previous), now_seconds, changed_at + lag_seconds)
 
     def copy_from(self, other: object) -> None:
@@ -79,3 +79,9 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
         now_seconds, _ = self._now_and_lag_seconds()
         stale = {**current, **dict(reversed(self.get(now_seconds, instance)))}
         return tuple(record for _, record in sorted(stale.items()) if record is not None)
+
+
+def _due_seconds(record: object) -> float | None:
+    if isinstance(record, Attachment) and record.pending and not record.is_stuck:
+        return record.pending.due_seconds
+    return None

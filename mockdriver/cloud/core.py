@@ -48,14 +48,16 @@ class CloudCore:
         return self.store
 
     def __exit__(self, error_type: object, error: object, traceback: object) -> None:
-        woken, self._to_wake = self._to_wake, []
         try:
+            if error_type is None and self.store.stuck_on:
+                self._resume_stuck()
             if error_type is None and self.persist is not None:
                 self.persist(self.store)
         except BaseException:
             error_type, self.store = True, self._store_on_entry
             raise
         finally:
+            woken, self._to_wake = self._to_wake, []
             if error_type is None:
                 self.store.commit()
             else:
@@ -64,6 +66,14 @@ class CloudCore:
         # Wake watchers after releasing the lock, so that they do not immediately block on it.
         for caller in woken:
             caller.wake()
+
+    def _resume_stuck(self) -> None:
+        """Give the slots that this transaction has freed to the attaches that wait for them."""
+        store = self.store
+        if store.has_changes or store is not self._store_on_entry:
+            for instance in store.stuck_on:
+                for item in attaching.resume_stuck(store, str(instance), store.now_seconds):
+                    self.wake_watchers(item)
 
     def fresh_id(self, kind: str, zones: Sequence[str] = ()) -> str:
         """Allocate an id for a new disk ("vol") or snapshot ("snap")."""
@@ -160,10 +170,6 @@ class CloudCore:
         """Record that the API showed an attachment, which may complete its transition."""
         if attachment.pending is None:
             return
-        if attachment.is_stuck and attaching.has_slot(self.store, attachment):
+        if attachment.pending.reads_left == 1:
             self.wake_watchers(attachment)
-            attaching.finish(self.store, attachment)
-        else:
-            if attachment.pending.reads_left == 1:
-                self.wake_watchers(attachment)
-            attaching.read(self.store, attachment)
+        attaching.read(self.store, attachment)

@@ -474,7 +474,7 @@ class Operator:
                     existing = store.attachments.at(attachment.number)
                 if existing is None or existing.pending is None:
                     return existing
-                caller.wait(existing.pending.due_seconds)
+                caller.wait(None if existing.is_stuck else existing.pending.due_seconds)
 
 
 def _instance_type(store: Store, name: str, new_type: InstanceType | None) -> InstanceType:

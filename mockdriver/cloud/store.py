@@ -143,6 +143,7 @@ class Store:
         self.in_transition = Groups[Attachment](
             lambda item: (item.instance,) if item.pending else ()
         )
+        self.stuck_on = Groups[Attachment](lambda item: (item.instance,) if item.is_stuck else ())
         self._due = _DueHeap()
         self.attachments = Table[tuple[str, str], Attachment](
             Attachment,
@@ -155,6 +156,7 @@ class Store:
             self._past_attachments,
             self._boot_disks,
             self.in_transition,
+            self.stuck_on,
             self._due,
             self._descriptions,
         )

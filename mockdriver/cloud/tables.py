@@ -53,6 +53,9 @@ class Groups(Generic[_Record]):
     def __iter__(self) -> Iterator[Hashable]:
         return iter(tuple(self._groups))
 
+    def __len__(self) -> int:
+        return len(self._groups)
+
     def by_position(self, key: Hashable) -> Mapping[int, _Record]:
         return self._groups.get(key, {})
 

@@ -22,7 +22,6 @@ def with_stuck_disks(instance_type=None, **cloud):
 
 
 def states(driver):
-    driver.controller_info()
     return {item.disk: item.state for item in driver.control("GetInstance", id="i-1").attachments}
 
 
@@ -44,14 +43,54 @@ def test_unpublish_removes_a_stuck_attachment():
     assert states(driver) == {"a": "attached", "c": "attaching"}
 
 
-def test_stuck_attach_survives_an_export_and_then_times_out():
+def test_stuck_attach_survives_an_export_and_stays_until_a_publish_gives_up():
     driver = ScenarioDriver(text=with_stuck_disks().control("State.ExportScenario").yaml)
     assert not driver.control("State.GetServer").scenario_notices
     assert states(driver) == {"a": "attached", "b": "attaching", "c": "attaching"}
 
     driver.control("Clock.AdvanceClock", by="90s")
 
-    assert states(driver) == {"a": "attached"}
+    driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
+    driver.control("Clock.AdvanceClock", by="1ms")
+    assert driver.publish("b").code == "INTERNAL"
+    assert states(driver) == {"a": "attached", "c": "attaching"}
+
+
+def test_abandoned_stuck_attach_is_a_leak():
+    driver = with_stuck_disks()
+
+    driver.control("Clock.AdvanceClock", by="1h")
+
+    assert [leak.id for leak in driver.control("Journal.ExpectNoLeaks").leaks] == ["b", "c"]
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields"),
+    [
+        ("Detach", {"instance": "i-1", "disk": "a"}),
+        ("RemoveDisk", {"id": "a", "force": True}),
+        ("RemoveNetworkInterface", {"instance": "i-1"}),
+        ("ChangeInstanceType", {"name": "t", "slots": 3}),
+    ],
+)
+def test_freed_slot_starts_the_usual_transition(rpc, fields):
+    driver = with_stuck_disks(transitions={"attach": "held"})
+
+    driver.control(rpc, **fields)
+    assert states(driver)["b"] == "attaching"
+
+    assert driver.control("Release").released == 1
+    assert [states(driver)[id] for id in "bc"] == ["attached", "attaching"]
+
+
+@pytest.mark.parametrize(("elapsed", "state"), [("14s", "attaching"), ("15s", "attached")])
+def test_transition_starts_when_a_slow_detach_ends(elapsed, state):
+    driver = with_stuck_disks(transitions={"attach": "5s", "detach": "10s"})
+    driver.control("Detach", instance="i-1", disk="a")
+
+    driver.control("Clock.AdvanceClock", by=elapsed)
+
+    assert states(driver) == {"b": state, "c": "attaching"}
 
 
 def test_zero_timeout_rejects_the_attach_again():

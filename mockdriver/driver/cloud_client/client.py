@@ -7,6 +7,7 @@ retried with backoff while the cloud throttles it.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -25,7 +26,7 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.attaching import Precondition, TagRule
-from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled
+from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, NotAttached, Throttled
 from mockdriver.cloud.resources import NO_TAGS, Gib
 from mockdriver.cloud.store import Store
 from mockdriver.driver import fault_layer
@@ -263,10 +264,12 @@ class CloudClient:
         """Wait for an attach to finish. Raises AttachStuck, or AttachmentChanged after a detach."""
         if attachment.pending is not None:
             current = self._wait_for_transition(attachment, AttachmentState.DETACHING, caller)
-            if current is None and attachment.is_stuck:
+            if current is not None and current.is_stuck:
+                with suppress(NotAttached):
+                    self.detach(current.disk, current.instance, caller)
                 raise AttachStuck(
                     f"disk {single_quoted(attachment.disk)} was stuck attaching to instance "
-                    f"{single_quoted(attachment.instance)}, and has been detached"
+                    f"{single_quoted(attachment.instance)}, so the driver detached it"
                 )
             if current is None or current.state is AttachmentState.DETACHING:
                 raise AttachmentChanged(
@@ -287,7 +290,7 @@ class CloudClient:
     def _wait_for_transition(
         self, attachment: Attachment, stop_state: AttachmentState, caller: RpcContext
     ) -> Attachment | None:
-        """Poll an attachment until its transition ends or it reaches `stop_state`.
+        """Poll an attachment until it settles, reaches `stop_state`, or has been stuck for too long.
 
         Returns the last state read, or None if the attachment no longer exists. A real client polls
         at intervals. This client polls only when the attachment may have changed, so it makes fewer
@@ -309,6 +312,8 @@ class CloudClient:
                 if current.pending.reads_left is not None:
                     next_poll_at = self._runtime.now() + _POLL_INTERVAL_SECONDS
                 elif current.is_stuck:
+                    if next_poll_at is not None and next_poll_at <= self._runtime.now():
+                        return current
                     soon = self._runtime.now() + _STUCK_POLL_INTERVAL_SECONDS
                     next_poll_at = min(soon, next_poll_at or soon)
                 caller.wait(next_poll_at)
