@@ -32,7 +32,7 @@ class CallContext:
         self._events: tuple[Event, ...] = ()
         self._reason: CallerGone | None = None
         self.gone = False
-        self.abandoned = False
+        self.finished_after_cancel = False
         """Whether `work_until` finished after the peer had left, so nobody gets the response."""
 
     def resume_from(self, latency_start: float) -> None:
@@ -117,7 +117,7 @@ class CallContext:
             if self.gone and not is_needed():
                 self.raise_if_canceled()
             self._runtime.wait(self._events[-1], moment_seconds)
-        self.abandoned = self.gone
+        self.finished_after_cancel = self.gone
 
     @contextmanager
     def nested_wait(self) -> Iterator[None]:

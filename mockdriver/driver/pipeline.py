@@ -144,7 +144,8 @@ class RpcPipeline:
                         self._interrupted.resume(key, request, caller)
                     observer.starting(call, caller)
                     response = operation(request, caller)
-                    if caller.abandoned:  # The journal must not show an OK that nobody received.
+                    # The journal must not show an OK that nobody received.
+                    if caller.finished_after_cancel:
                         caller.raise_if_canceled()
                     data: bytes = response.SerializeToString()
                     # The lock makes the checks see the results in the order of their effects.
