@@ -106,6 +106,10 @@ class Driver(DriverContext):
         lists_volumes = self.config.report_published_volumes
         return controller_side_limit(description, type_, lists_volumes=lists_volumes)
 
+    def forget_timeouts(self) -> None:
+        """Make the retries of timed-out calls start over, because the cloud was replaced."""
+        self._pipeline.interrupted.clear()
+
     def size_of(self, disk_id: str) -> int:
         """Return a disk's size in bytes, without a cloud API call."""
         return self.cloud.inspect(lambda store: store.disks[disk_id].size_bytes)

@@ -21,10 +21,16 @@ class InterruptedCalls:
         self._lock = runtime.lock()
         self._starts: dict[InFlightKey, dict[int, float]] = {}
 
-    def resume(self, key: InFlightKey, request: Message, caller: RpcContext) -> None:
+    def resume(self, key: InFlightKey, request: Message, caller: RpcContext) -> bool:
+        """Continue a request's earlier attempt. Return whether the object has any such attempt."""
         starts = self._starts.get(key)
         if starts and (start := starts.get(_digest(request))) is not None:
             caller.resume_from(start)
+        return bool(starts)
+
+    def clear(self) -> None:
+        with self._lock:
+            self._starts.clear()
 
     def end(self, key: InFlightKey, request: Message, caller: RpcContext) -> None:
         """Remember an abandoned call. After a response, the object's next call starts over."""

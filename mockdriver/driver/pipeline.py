@@ -91,7 +91,7 @@ class RpcPipeline:
         # No lock is required, because every access is a single atomic dict operation.
         self._callers: dict[CallContext, None] = {}
         self._waiting = WaitingCalls(runtime)
-        self._interrupted = InterruptedCalls(runtime)
+        self.interrupted = InterruptedCalls(runtime)
         self._is_stopped = False
         self._stopping: CallContext | None = None
 
@@ -129,6 +129,7 @@ class RpcPipeline:
             caller.bind(entry, waiting)
             callers[caller] = None
             call = key = None
+            follows_timeout = False
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
@@ -141,7 +142,7 @@ class RpcPipeline:
                     # If the client has given up, its next call may already have overtaken this one.
                     if key is not None:
                         caller.raise_if_abandoned()
-                        self._interrupted.resume(key, request, caller)
+                        follows_timeout = self.interrupted.resume(key, request, caller)
                     observer.starting(call, caller)
                     response = operation(request, caller)
                     # The journal must not show an OK that nobody received.
@@ -156,8 +157,8 @@ class RpcPipeline:
                 journal.end(entry, data)
                 return data
             finally:
-                if key is not None and caller.latency_start is not None:
-                    self._interrupted.end(key, request, caller)
+                if key is not None and (follows_timeout or caller.latency_start is not None):
+                    self.interrupted.end(key, request, caller)
                 del callers[caller]
                 if caller in waiting.callers:
                     waiting.remove(caller)

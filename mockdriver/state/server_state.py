@@ -314,6 +314,7 @@ class ServerState:
         """
         with self.checks.replacing_cloud():
             self.cloud.restore(snapshot.cloud)
+        self.driver.forget_timeouts()
         self._rejoin(self.loaded, gone)
         targets, remote = self.driver.targets, self.agents.nodes
         # Remove the old data and its targets first, so that no restored target shows that data.

@@ -194,3 +194,19 @@ def test_retries_converge_if_every_cloud_call_outlasts_the_deadline(tmp_path):
     attaches = ["ControllerPublishVolume", "ControllerUnpublishVolume"] * 2
     for rpc in *creates, "ControllerModifyVolume", *attaches, "DeleteVolume":
         assert retry(rpc) == "OK", rpc
+
+
+@pytest.mark.parametrize("undo", ["unpublish", "reset"])
+def test_timeout_does_not_shorten_a_later_separate_attach(tmp_path, undo):
+    co = Orchestrator(tmp_path, api={"attach": {"delay": "2s"}})
+    runtime = co.control_server.runtime
+    assert co.send("ControllerPublishVolume", ImpatientPeer()).code == "CANCELLED"
+    if undo == "reset":
+        co.control("State.Reset", parts=["cloud"])
+    else:
+        assert_ok(co.send("ControllerUnpublishVolume"))
+    start = runtime.now()
+
+    assert_ok(co.send("ControllerPublishVolume"))
+
+    assert runtime.now() - start == pytest.approx(2)

@@ -87,8 +87,10 @@ def hyperdisks(name):
             "us-central1-c",
         ),
         (
-            f"provider: gcp, disks: {DISK_IN_C}, "
-            f"instances: [{{zone: us-central1-a, attached: {DISK_IN_C}}}, {{id: {IN_C}}}]",
+            (
+                f"provider: gcp, disks: {DISK_IN_C}, "
+                f"instances: [{{zone: us-central1-a, attached: {DISK_IN_C}}}, {{id: {IN_C}}}]"
+            ),
             label("zone", IN_C),
             "us-central1-c",
         ),
@@ -142,10 +144,9 @@ def test_suggestion_is_the_same_instance_type(provider, typed, real):
 
 def test_typo_causes_no_error_about_the_zone_of_another_instance():
     instances = f"[{{id: {IN_C}, attached: d}}, {{type: n2standard4}}]"
+    disk = "{id: d, zone: us-central1-c}"
     with pytest.raises(ScenarioErrors) as raised:
-        loads(
-            f"cloud: {{provider: gcp, instances: {instances}, disks: {{id: d, zone: us-central1-c}}}}"
-        )
+        loads(f"cloud: {{provider: gcp, instances: {instances}, disks: {disk}}}")
     assert [error.path for error in raised.value.errors] == ["cloud.instances[1].type"]
 
 

@@ -290,7 +290,7 @@ class CloudClient:
     def _wait_for_transition(
         self, attachment: Attachment, stop_state: AttachmentState, caller: RpcContext
     ) -> Attachment | None:
-        """Poll an attachment until it settles, reaches `stop_state`, or has been stuck for too long.
+        """Poll an attachment until it settles, reaches `stop_state`, or is stuck for too long.
 
         Returns the last state read, or None if the attachment no longer exists. A real client polls
         at intervals. This client polls only when the attachment may have changed, so it makes fewer
