@@ -52,13 +52,15 @@ def attach(
     transition: Transition = IMMEDIATELY,
     force: bool = False,
     any_zone: bool = False,
+    is_declared: bool = False,
 ) -> Attachment:
     """Attach a disk and return the attachment.
 
     Errors are checked in the order that ControllerPublishVolume must report them: DiskNotFound,
     InstanceNotFound; AlreadyAttached, or TransitionUnderWay if the attachment is detaching or busy;
     errors from `precondition`, TooManyAttachments, ZoneMismatch (unless `any_zone`);
-    DiskTypeNotSupported, DiskTypeLimitExceeded, SlotsExhausted.
+    DiskTypeNotSupported, DiskTypeLimitExceeded (unless `is_declared`, for a disk that an instance
+    starts with), SlotsExhausted.
 
     `force` skips `precondition` and all later checks, and replaces a detaching or busy attachment.
     """
@@ -74,7 +76,11 @@ def attach(
         _check_other_attachments(store, disk, instance, precondition)
         if not any_zone:
             check_zone(disk, instance)
-        check_disk_type(store, instance, disk)
+        try:
+            check_disk_type(store, instance, disk)
+        except DiskTypeLimitExceeded:
+            if not is_declared:
+                raise
         _check_slots(store, instance, disk)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
 

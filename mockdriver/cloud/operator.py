@@ -188,7 +188,7 @@ class Operator:
             for id, tags in disks:
                 if is_new := id not in store.disks:
                     store.disks.add(Disk(id, instance.zone))
-                attaching.attach(store, id, instance.id, tags=tags, force=force)
+                attaching.attach(store, id, instance.id, tags=tags, force=force, is_declared=True)
                 if is_new and tags:
                     give_default_type(store, id, instance.id)
             for id in network_interfaces:
@@ -374,6 +374,7 @@ class Operator:
         force: bool = False,
         make: bool = False,
         any_zone: bool = False,
+        is_declared: bool = False,
     ) -> Attachment:
         """Attach a disk out of band. Raises the errors that `attaching.attach` lists.
 
@@ -395,6 +396,7 @@ class Operator:
                 transition=transition,
                 force=force,
                 any_zone=any_zone,
+                is_declared=is_declared,
             )
             if is_new and tags:
                 give_default_type(store, disk, instance)

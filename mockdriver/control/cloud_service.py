@@ -23,14 +23,19 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
-from mockdriver.cloud.disk_defaults import with_replicas
+from mockdriver.cloud.disk_defaults import replicas_of, with_replicas
 from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import message, required, to_dict
 from mockdriver.control.paging import build_page
-from mockdriver.control.updates import InterfaceCount, apply_changes, scenario_fields
+from mockdriver.control.updates import (
+    InterfaceCount,
+    apply_changes,
+    cleared_values,
+    scenario_fields,
+)
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.region_info import RegionInfo
@@ -68,6 +73,9 @@ _UNLIMITED = 1_000_000
 """The default page size for small records. It is so high that only the byte limit ends a page."""
 
 _DRIVER_TAG_PREFIX = "csi-"
+
+_NO_DEVICES = {"attached": 0, "published": 0, "network_interfaces": 0, "boot_disk": "false"}
+"""What the clients send for None or an empty list."""
 
 Rpc = Callable[["CloudService", Any, CallContext], Any]
 
@@ -151,12 +159,13 @@ class CloudService:
 
     def ChangeCloudSettings(self, request: pb.CloudSettings, caller: CallContext) -> Any:
         changes = scenario_fields(request)
+        notices = list(cleared_values(self._state.cloud.settings, CloudSettingsModel, changes))
         settings = self._operator.change_settings(
             lambda current: apply_changes(
                 current, CloudSettingsModel, changes, merge_maps=request.merge_maps
             )
         )
-        return self._checked(settings, changes)
+        return _with_messages(self._checked(settings, changes), notices)
 
     # --------------------------------------------------------------- converting records to messages
 
@@ -283,8 +292,10 @@ class CloudService:
         changes = scenario_fields(request, "name")
         new_type, notice = self._resolve(request.name)
         profile = provider(self._state.cloud.settings.provider)
+        notices = [Message("", notice, NOTICE)] if notice and "slots" not in changes else []
 
         def update(current: InstanceType) -> InstanceType:
+            notices.extend(cleared_values(current, InstanceTypeModel, changes))
             new = apply_changes(current, InstanceTypeModel, changes, merge_maps=request.merge_maps)
             has_real_limits = current.disk_types == profile.disk_limits(current.name, current.slots)
             if has_real_limits and "disk_types" not in changes:
@@ -292,7 +303,9 @@ class CloudService:
             return new
 
         type_ = self._operator.change_type(request.name, update, new_type=new_type)
-        return _with_notice(self._checked(type_, changes), "" if "slots" in changes else notice)
+        if "slots" in changes and "disk_types" not in changes:
+            notices += instance_types.lower_disk_limits(type_)
+        return _with_messages(self._checked(type_, changes), notices)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -331,13 +344,15 @@ class CloudService:
     def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
         changes = scenario_fields(request, "name")
+        previous = self._state.cloud.inspect(lambda store: store.disk_types[request.name])
         type_ = self._operator.change_disk_type(
             request.name,
             lambda current: apply_changes(
                 current, DiskTypeModel, changes, merge_maps=request.merge_maps
             ),
         )
-        return self._checked(type_, changes)
+        notices = cleared_values(previous, DiskTypeModel, changes)
+        return _with_messages(self._checked(type_, changes), notices)
 
     def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -354,26 +369,44 @@ class CloudService:
         cloud, template = self._state.cloud, self._state.loaded.instance_template
         has_limit = self._state.loaded.flags.attach_limit is not None
         model = validate(NewInstance, {"type": ATTACH_LIMIT_TYPE if has_limit else None} | fields)
+        notices: list[Message] = []
+        has_boot_disk = bool(cloud.settings.id_formats.boot_disk)
         if template is not None and self._state.joins(request.id):
+            usual = plan_from_template(cloud, template, request.id, {})
+            notices += cleared_values(usual.instance, NewInstance, fields)
+            has_boot_disk = bool(usual.with_boot_disk_of(cloud.settings).boot_disk)
             plan = plan_from_template(cloud, template, request.id, fields)
         else:
             with cloud.core as store:
                 zone = zone_for(store, request.id, listed_disks(model))
             plan = plan_instance(model, request.id, zone=zone)
+        if has_boot_disk and model.boot_disk is False:
+            notices.append(
+                Message(
+                    "boot_disk", "the instance gets none; for the usual one, omit the field", NOTICE
+                )
+            )
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
         new_type, notice = self._resolve(plan.instance.type)
         instance = add_instance(cloud, plan, new_type=new_type, force=request.force)
-        return _with_notice(self._checked(instance), notice)
+        return _with_messages(_with_notice(self._checked(instance), notice), notices)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         required(request, "id")
         self._admit(request.id)
         changes = scenario_fields(request)
+        previous = self._state.cloud.inspect(lambda store: store.instances[request.id])
+        notices = list(cleared_values(previous, NewInstance, changes))
+        for key, empty in _NO_DEVICES.items():
+            if changes.get(key) == empty:
+                del changes[key]
+                notices.append(Message(key, "ChangeInstance removes no devices", NOTICE))
         # The instance's current type may have been removed from the cloud. The instance can keep
         # it, so resolve the type only if the request changes it.
-        old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
-        new_type, notice = self._resolve(None if request.type == old_type else changes.get("type"))
+        new_type, notice = self._resolve(
+            None if request.type == previous.type else changes.get("type")
+        )
         instance = self._operator.change_instance(
             request.id,
             lambda current: apply_changes(
@@ -384,7 +417,7 @@ class CloudService:
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return _with_notice(self._checked(instance, changes), notice)
+        return _with_messages(_with_notice(self._checked(instance, changes), notice), notices)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -481,8 +514,10 @@ class CloudService:
         required(request, "id")
         changes = scenario_fields(request, "set_tags", "remove_tags")
         set_tags = validate(Tags, dict(request.set_tags), "set_tags")
+        notices: list[Message] = []
 
         def update(current: Disk) -> Disk:
+            notices.extend(cleared_values(current, DiskModel, changes))
             keeps_all = request.merge_maps or "tags" not in changes
             kept = {
                 key: value
@@ -496,10 +531,16 @@ class CloudService:
             disk = apply_changes(current, DiskModel, {**changes, "tags": remaining})
             if disk.type == current.type or request.no_replica_zones:
                 return disk
-            return with_replicas(self._state.cloud.core.store, disk)
+            store = self._state.cloud.core.store
+            becomes_zonal = disk.type and replicas_of(store, disk) == 1 < replicas_of(
+                store, current
+            )
+            if becomes_zonal and "replica_zones" not in changes:
+                return replace(disk, replica_zones=())
+            return with_replicas(store, disk)
 
         disk = self._operator.change_disk(request.id, update, force=request.force)
-        return self._checked(disk, changes)
+        return _with_messages(self._checked(disk, changes), notices)
 
     def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: CallContext) -> None:
         required(request, "id")

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Annotated, Any, TypeVar
 
 from mockdriver.control.messages import to_dict
 from mockdriver.control.v1 import MESSAGE_FIELDS
-from mockdriver.scenario.codec import data, record_values
-from mockdriver.validation.errors import InvalidInput, raise_if_any
+from mockdriver.scenario.codec import data, data_without_defaults, record_values
+from mockdriver.validation.errors import NOTICE, InvalidInput, Message, raise_if_any
 from mockdriver.validation.field_types import Integer
 from mockdriver.validation.models import Model, validate
-from mockdriver.validation.request_fields import COUNT_FIELDS
+from mockdriver.validation.request_fields import COUNT_FIELDS, MAX_COUNT
 
 MAX_INTERFACES_PER_REQUEST = 1_000
 """The maximum number of network interfaces that one request can add or remove."""
 
 InterfaceCount = Annotated[int, Integer(0, MAX_INTERFACES_PER_REQUEST)]
-_DiskCount = Annotated[int, Integer(0, 100_000)]
+_DiskCount = Annotated[int, Integer(0, MAX_COUNT)]
 
 _SIZES = ("size_gib", "size_bytes")
 
@@ -67,3 +67,13 @@ def apply_changes(
     new = record_values(validate(model, current | changes))
     names = {fields[key] for key in changes}
     return replace(record, **{name: new[name] for name in names & new.keys()})  # type: ignore[type-var]
+
+
+def cleared_values(
+    previous: object, model: type[Model], changes: Mapping[str, Any]
+) -> Iterator[Message]:
+    """Yield a notice for each value that null removes. A caller may mean None as "unchanged"."""
+    if None in changes.values():
+        for key in data_without_defaults(previous, model):
+            if key in changes and changes[key] is None:
+                yield Message(key, "the value was removed; to keep it, omit the field", NOTICE)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from mockdriver.cloud import InstanceType
 from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
-from mockdriver.scenario.cloud_model import InstanceTypeModel
+from mockdriver.scenario.cloud_model import MAX_SLOTS, InstanceTypeModel
 from mockdriver.scenario.codec import differences, record
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
@@ -73,6 +73,13 @@ def definition_warnings(store: Store, name: str, declared: InstanceTypeModel) ->
         # If instances use only the other spelling, the definition has no effect on them.
         severity = WARNING if store.type_users(usual) else NOTICE
         yield Message("", f"this defines a new type, and does not change {quoted(usual)}", severity)
+
+
+def lower_disk_limits(type_: InstanceType) -> Iterator[Message]:
+    """Point out the disk types that cannot use all of a changed number of slots."""
+    slots = MAX_SLOTS if type_.slots is None else type_.slots
+    if lower := [f"{name} to {n}" for name, n in type_.disk_types.items() if 0 < n < slots]:
+        yield Message("slots", f"disk_types still limits {', '.join(lower)}", NOTICE)
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:

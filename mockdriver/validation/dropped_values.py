@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from mockdriver.descriptors import is_map
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import Path, format_path
 from mockdriver.validation.scalars import as_text
@@ -27,6 +27,8 @@ def _settings(descriptor: Any, data: Any, path: Path = ()) -> Iterator[_Setting]
             if is_map(field) and isinstance(value, dict):
                 for key, item in value.items():
                     yield (*path, field.name, key), str(as_text(item))
+            elif is_repeated(field) and isinstance(value, str):
+                yield (*path, field.name, 0), value  # A later argument may add a second item.
             else:
                 yield from _settings(field.message_type, value, (*path, field.name))
     elif data is not None:

@@ -28,6 +28,9 @@ COUNT_FIELDS = {
 }
 """The lists of an instance that also accept a count, and the field that carries the count."""
 
+MAX_COUNT = 100_000
+"""A string with a larger number, such as "10234567", is an ID."""
+
 _NULL_STRINGS = {
     "CloudSettings.default_disk_type": "",
     "Disk.type": "",
@@ -90,7 +93,9 @@ def as_count(field: Any, value: object) -> int | None:
     if COUNT_FIELDS.get(field.name, "") not in field.containing_type.fields_by_name:
         return None
     text = str(parse_integer(value))
-    return int(text) if re.fullmatch("[-+]?[0-9]{1,18}", text) else None
+    if not re.fullmatch("[-+]?[0-9]{1,18}", text):
+        return None
+    return None if isinstance(value, str) and int(text) > MAX_COUNT else int(text)
 
 
 def _qualified_name(field: Any) -> str:

@@ -47,12 +47,12 @@ def as_text(value: Any) -> Any:
 
 
 def is_single_name(value: object) -> bool:
-    """Return whether a value can stand for a list of one name, as `vol-1` can.
+    """Return whether a value can stand for a list of one name, as `vol-1` or a UUID can.
 
     `3`, `off`, `none` and `a, b` cannot, because their author probably meant something else.
     """
     return (
         isinstance(value, str)
-        and re.fullmatch(r"[A-Za-z/{][^\s,;]*", value) is not None
+        and re.fullmatch(r"([A-Za-z/{]|(?![0-9_]*$)[0-9][\w.-]{7})[^\s,;]*", value) is not None
         and value.lower() not in (*BOOLEANS, "none", "all")
     )

@@ -113,6 +113,12 @@ def hyperdisks(name):
             FULL,
         ),
         (GCP + ", instances: {id: a, type: n4-standard-4, published: [p]}", publish("p"), "OK"),
+        ("instances: {attached: 3f2a9c1e-7b1d}", labels(volume("3f2a9c1e-7b1d")), ["region-1a"]),
+        (
+            "provider: azure, disks: {id: v, type: Premium_ZRS}",
+            after("ChangeDisk", labels(volume()), id="v", type="Premium_LRS"),
+            ["eastus-1"],
+        ),
         (E2, publish(), FULL),
         (E2 + ", instance_types: {e2-medium: {slots: 20}}", publish(), "OK"),
         (E2, after("ChangeInstanceType", publish(), name="e2-medium", no_slots=True), "OK"),

@@ -5,18 +5,21 @@ import json
 import pytest
 
 from mockdriver.cli.ctl.request_warnings import before_call
+from mockdriver.cli.ctl.requests import dropped
 from mockdriver.client import StrictModeError
+from mockdriver.control.v1 import cloud_pb2
 from mockdriver.scenario.flags import Flags
 from mockdriver.scenario.loader import loads
 from mockdriver.story import load as stories
 from mockdriver.testing import start
 from tests.settings.interfaces import ctl, scenario, send, server_with
-from tests.settings.table import AWS, BUCKET, FAULT, GROUP, KEYS, RACK
+from tests.settings.table import AWS, BUCKET, FAULT, GROUP, JOINS, KEYS, RACK
 
 EBS = AWS | {"driver.provider_capabilities": True}
 ZONE_KEY = "topology.mock.csi.example.com/zone"
 FIRST = {"rpc": "Probe", "code": "INTERNAL", "calls": "1"}
 SECOND = FIRST | {"calls": "2"}
+ONE_SSD = {"cloud.instance_types.t.disk_types": {"ssd": 1}, "cloud.disks.0.type": "ssd"}
 NO_TOPOLOGY = {"driver.capabilities.plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS": False}
 
 
@@ -83,6 +86,11 @@ def test_unused_setting_warns(settings, text):
         ({"cloud.provider": "azure", "cloud.instances.0.zone": "usgovvirginia-1"}, "cloud.region"),
         (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
         (AWS | {"cloud.disk_types.GP3": {"capacity_gib": 0}}, 'does not change "gp3"'),
+        (ONE_SSD | {"cloud.instances.0.attached": ["v", "w"]}, "but its limit is 1"),
+        (
+            ONE_SSD | {"cloud.attachments": [{"instance": "a", "disk": id} for id in "vw"]},
+            "but its limit is 1",
+        ),
         ({"driver.capabilities.plugin.OFFLINE": True}, "unless ONLINE is off"),
         ({"cloud.one_operation_per_instance": True}, "until transitions"),
         ({"cloud.default_disk_type": "ssd"}, "does not apply to a listed or added disk"),
@@ -135,6 +143,27 @@ def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
         ({"faults": [FIRST]}, "CreateFault", SECOND, "notices", "fault.calls"),
         ({"cloud.default_disk_type": "ssd"}, "AddDisk", {"id": "x"}, "notices", "added disk"),
         (EBS, "ChangeDisk", {"id": "v", "health.Slow": "DEGRADED"}, "warnings", "has no effect"),
+        ({}, "ChangeInstance", {"id": "a", "type": None}, "notices", "type: the value was removed"),
+        ({}, "ChangeInstance", {"id": "a", "attached": []}, "notices", "removes no devices"),
+        ({}, "ChangeInstance", {"id": "a", "boot_disk": None}, "notices", "removes no devices"),
+        ({}, "ChangeDisk", {"id": "w", "type": None, "tags": None}, "notices", "type: the value"),
+        ({}, "ChangeInstanceType", {"name": "t", "slots": None}, "notices", "slots: the value"),
+        (
+            {"cloud.read_lag": "1s"},
+            "ChangeCloudSettings",
+            {"read_lag": None},
+            "notices",
+            "read_lag",
+        ),
+        (JOINS, "AddInstance", {"id": "n", "type": None}, "notices", "type: the value"),
+        (AWS, "AddInstance", {"id": "n", "boot_disk": None}, "notices", "boot_disk: "),
+        (
+            {"cloud.provider": "gcp"},
+            "ChangeInstanceType",
+            {"name": "c3-standard-4", "slots": 127},
+            "notices",
+            "hyperdisk-balanced to 15",
+        ),
         (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
         (AWS, "AddInstanceType", {"name": "m7i.xlarge", "slots": 8}, "notices", "share_slots"),
         ({"cloud.default_zone": "z3"}, "AddDisk", {"id": "x"}, "notices", "there is no instance"),
@@ -155,6 +184,17 @@ def test_request_gets_a_message(given, rpc, fields, kind, text):
     [message] = getattr(response, kind)
     assert text in message
     assert not getattr(response, "notices" if kind == "warnings" else "warnings", ())
+
+
+def test_ctl_lists_numeric_ids_without_a_warning():
+    assert dropped(cloud_pb2.Instance.DESCRIPTOR, ["n", "attached=100", "attached=101"]) == []
+    [request] = ctl("AddInstance", {"id": "n", "attached": "10234567"})
+    assert request.attached == ["10234567"]
+
+
+def test_ctl_points_out_a_null_that_clears_nothing(capsys):
+    before_call("ChangeInstanceType", {"name": "t", "gpus": None, "slots": None})
+    assert capsys.readouterr().err == "notice: gpus: cannot be cleared, so null keeps its value\n"
 
 
 def test_ctl_explains_a_zero_limit_and_a_comma(capsys):

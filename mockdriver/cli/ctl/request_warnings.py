@@ -10,6 +10,7 @@ import click
 from mockdriver.cli.ctl.field_help import OUTPUT_ONLY_FAULT_FIELDS
 from mockdriver.cli.ctl.requests import Data
 from mockdriver.message_text import printable, quoted
+from mockdriver.validation.request_fields import COUNT_FIELDS, MAX_COUNT, can_be_cleared
 
 
 def before_call(rpc: str, data: Data) -> list[str]:
@@ -33,7 +34,7 @@ def before_call(rpc: str, data: Data) -> list[str]:
             *(f"{name} is output only and was ignored" for name in ignored),
         ]
     if rpc.startswith(("Add", "Change")):
-        for text in _misread_names(data):
+        for text in (*_misread_names(data), *_ignored_nulls(rpc, data)):
             _print_notice(text)
         return []
     if rpc in ("ListMounts", "GetTimeline"):
@@ -45,6 +46,15 @@ def before_call(rpc: str, data: Data) -> list[str]:
     ]
 
 
+def _ignored_nulls(rpc: str, data: Data) -> Iterator[str]:
+    from mockdriver.control.v1 import cloud_pb2  # noqa: PLC0415 - keeps --help fast
+
+    if resource := getattr(cloud_pb2, rpc.removeprefix("Change"), None):
+        for field in resource.DESCRIPTOR.fields:
+            if data.get(field.name, "") is None and not can_be_cleared(field):
+                yield f"{field.name}: cannot be cleared, so null keeps its value"
+
+
 def _misread_names(data: Data) -> Iterator[str]:
     """Point out values such as `a,b` and `none`, which the server would take for one name."""
     for name, value in data.items():
@@ -53,6 +63,8 @@ def _misread_names(data: Data) -> Iterator[str]:
                 yield f"{name}: {quoted(text)} is read as one name; repeat {name}= for each one"
             case [str(text)] if text.lower() in ("none", "null", "true", "false"):
                 yield f"{name}: {quoted(text)} is read as a name; for no items, write {name}=[]"
+            case [str(text)] if name in COUNT_FIELDS and text.isdecimal():
+                yield f"{name}: {quoted(text)} is read as an ID; a count is at most {MAX_COUNT}"
             case str(text) if name in ("zone", "boot_disk") and text.lower() in ("none", "null"):
                 yield f"{name}: {quoted(text)} is read as a name; for no value, write {name}=null"
             case dict() if "null" in value.values():
