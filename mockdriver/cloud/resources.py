@@ -106,6 +106,7 @@ class InstanceType:
     local_disks: int = 0
     disk_types: Mapping[str, int] = field(default_factory=dict)
     topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+    first_interface_uses_slot: bool = True
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,9 @@ def disks_using_slots(type_: InstanceType, *, disks: int, boot_disks: int) -> in
 
 
 def interfaces_using_slots(type_: InstanceType, network_interfaces: int) -> int:
-    return network_interfaces if type_.network_interfaces_share_slots else 0
+    if not type_.network_interfaces_share_slots:
+        return 0
+    return network_interfaces if type_.first_interface_uses_slot else max(0, network_interfaces - 1)
 
 
 def reserved_slots(type_: InstanceType, network_interfaces: int) -> int:

@@ -55,7 +55,7 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
-from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE
+from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE, limited_type
 from mockdriver.scenario.joining import plan_from_template
 from mockdriver.scenario.locations import listed_disks, zone_for
 from mockdriver.scenario.plans import plan_instance
@@ -278,6 +278,7 @@ class CloudService:
         fields = scenario_fields(request.instance_type, "name")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
+        declared = limited_type(declared, self._state.loaded.flags.attach_limit)
         provider_name = self._state.cloud.settings.provider
         model = provider(provider_name).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
@@ -305,7 +306,7 @@ class CloudService:
         type_ = self._operator.change_type(request.name, update, new_type=new_type)
         if "slots" in changes and "disk_types" not in changes:
             notices += instance_types.lower_disk_limits(type_)
-        return _with_messages(self._checked(type_, changes), notices)
+        return _with_messages(self._checked(type_, {*changes, "slots"}), notices)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext

@@ -12,6 +12,7 @@ def starting_warnings(state: ServerState) -> tuple[list[str], list[str]]:
     warnings = _without_story(state.loaded.warnings)
     notices = [
         *_without_story(state.loaded.notices),
+        *state.option_notices,
         *state.driver.config.capabilities.broken_invariants(),
     ]
     config = state.driver.config

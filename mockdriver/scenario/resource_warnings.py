@@ -14,6 +14,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
 from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import DriverModel, is_topology_value
+from mockdriver.scenario.flags import Flags, limit_notices
 from mockdriver.scenario.locations import zone_in_id
 from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.errors import NOTICE, WARNING, Message, unknown_name
@@ -24,7 +25,8 @@ _PLACEHOLDER = re.compile(r"(?<!\$)\{(n|node|id|index|zone|region)\}", re.IGNORE
 
 
 class ResourceWarnings:
-    def __init__(self, store: Store, driver: DriverModel) -> None:
+    def __init__(self, store: Store, driver: DriverModel, flags: Flags) -> None:
+        self._attach_limit = flags.attach_limit
         self._store = store
         self._provider = provider(store.region.provider)
         self._instance_key = driver.topology_keys and driver.topology_keys.instance
@@ -36,6 +38,7 @@ class ResourceWarnings:
 
     def of(self, resource: object) -> Messages:
         """Check a record of the store, or an instance template."""
+        yield from limit_notices(resource, self._store, self._attach_limit)
         match resource:
             case Region():
                 yield from self._settings(resource)

@@ -75,13 +75,13 @@ def check_settings(
             report.warn(path, text)
     _check_added_capabilities(report, model, flags)
     _check_driver_values(report, model.driver)
-    for path, messages in _resources(model, plan, store):
+    for path, messages in _resources(model, plan, store, flags):
         report.add_messages(("cloud", *path), messages)
 
 
 def resource_messages(resource: object, store: Store, loaded: LoadedScenario) -> Messages:
     """Check a record that the control API has added or changed, as if a scenario declared it."""
-    yield from ResourceWarnings(store, loaded.driver).of(resource)
+    yield from ResourceWarnings(store, loaded.driver, loaded.flags).of(resource)
     for setting, text in unusable_settings(loaded.driver, store, loaded.flags).items():
         section, _, key = setting.partition(".*.")
         if section == _SECTIONS.get(type(resource)) and getattr(resource, key):
@@ -158,10 +158,10 @@ def _mount_option_names(text: str) -> list[str]:
 
 
 def _resources(
-    model: ScenarioModel, plan: CloudPlan, store: Store
+    model: ScenarioModel, plan: CloudPlan, store: Store, flags: Flags
 ) -> Iterator[tuple[Path, Messages]]:
     """Yield the path below `cloud` of each resource that the file declares, with its messages."""
-    cloud, check = model.cloud, ResourceWarnings(store, model.driver)
+    cloud, check = model.cloud, ResourceWarnings(store, model.driver, flags)
     yield (), check.of(store.region)
     yield (), check.zones("zones", cloud.zones)
     yield ("instance_template",), check.of(cloud.instance_template)

@@ -234,7 +234,7 @@ def _log_warnings(server: MockServer) -> None:
     loaded = server.state.loaded
     for warning in loaded.warnings:
         _log.warning("%s", warning)
-    for notice in loaded.notices:
+    for notice in (*loaded.notices, *server.state.option_notices):
         _log.warning("notice: %s", notice)
     if server.name != loaded.driver.name:
         for problem in plugin_name_problems(server.name, loaded.driver.topology_keys):

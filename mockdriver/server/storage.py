@@ -14,6 +14,7 @@ from pathlib import Path
 
 from mockdriver.cloud.store import Store
 from mockdriver.endpoint import DEFAULT_ENDPOINT, EndpointError, TcpAddress, parse_address
+from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE, limit_notices
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
 from mockdriver.state.evidence import keep_evidence_in_directory
 from mockdriver.state.ownership.missing_data import describe_missing_data
@@ -51,6 +52,8 @@ class Storage:
                     path,
                     ", ".join(keys),
                 )
+            if config.attach_limit is not None:
+                _resume_attach_limit(state, config.attach_limit)
         if isinstance(contents, OwnedVolumes):
             self._claim = VolumeClaim(
                 contents,
@@ -81,6 +84,19 @@ class Storage:
             keep_evidence_in_directory(self._state, self._evidence_dir)
         for warning in self._warnings:
             _log.warning("%s", warning)
+
+
+def _resume_attach_limit(state: ServerState, limit: int) -> None:
+    """Add the type that new nodes need, and point out stored limits that differ from `limit`."""
+    with state.cloud.core as store:
+        if ATTACH_LIMIT_TYPE not in store.instance_types:
+            store.instance_types.add(state.loaded.start.store.instance_types[ATTACH_LIMIT_TYPE])
+        resources = (store.instance_types[ATTACH_LIMIT_TYPE], *store.instances)
+        if any(any(limit_notices(item, store, limit)) for item in resources):
+            state.option_notices.append(
+                f"the state file keeps other limits than --attach-limit {limit}; change them with "
+                "ChangeInstanceType or ChangeInstance, or pass --reset-state"
+            )
 
 
 def _overridden(declared: Store, stored: Store) -> list[str]:

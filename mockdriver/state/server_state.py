@@ -122,6 +122,8 @@ class ServerState:
         self._joining = runtime.lock()
         self.awaited_nodes: dict[str, str] = {}
         """The nodes that filters have named before they joined, by the warning if they never do."""
+        self.option_notices: list[str] = []
+        """The notices about the options that the server started with."""
         self._local_nodes: list[str] = []
         self._missed_nodes: set[str] = set()
         self._initial = self._snapshot()

@@ -11,6 +11,7 @@ from mockdriver.cloud import CallContext, Cloud
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.runtime import Runtime, VirtualRuntime
 from mockdriver.scenario.build import build
+from mockdriver.scenario.flags import NO_FLAGS
 from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import DriverOverrides, make_server
 
@@ -30,8 +31,10 @@ cloud:
 class SmallServer:
     """A server without a listener, on a virtual clock by default."""
 
-    def __init__(self, scenario: str = SCENARIO, runtime: Runtime | None = None) -> None:
-        self.loaded = loads(scenario)
+    def __init__(
+        self, scenario: str = SCENARIO, runtime: Runtime | None = None, flags=NO_FLAGS
+    ) -> None:
+        self.loaded = loads(scenario, flags=flags)
         self.runtime = VirtualRuntime() if runtime is None else runtime
         self.cloud: Cloud = build(self.loaded, self.runtime)
         self.server = make_server(self.loaded, self.cloud, self.runtime, DriverOverrides())

@@ -180,6 +180,7 @@ SCENARIO_KEYS = {
         Row("slots", None, limit(), 0),
         Row("network_interfaces_share_slots", "on", limit(), 8),
         Row("boot_disk_uses_slot", "off", disks(), [], {"cloud.instances.0.boot_disk": True}),
+        Row("first_interface_uses_slot", "off", limit(), 9, SHARED),
         Row("gpus", 2, limit(), 7),
         Row("local_disks", 3, limit(), 6),
         Row("disk_types", {"wide": 1}, publish("w"), INVALID),

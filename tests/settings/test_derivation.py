@@ -12,6 +12,7 @@ from tests.settings.probes import (
     field,
     label,
     labels,
+    limit,
     observe,
     publish,
     then,
@@ -168,3 +169,52 @@ def test_attach_limit_conflicts_with_the_limits_of_a_scenario(name):
         ScenarioErrors, match=r"--attach-limit and set cloud\.instance_types.*slots"
     ):
         load(name, Flags(3))
+
+
+@pytest.mark.parametrize(
+    ("type_", "probe", "expected"),
+    [
+        ("{}", field(control("Cloud.GetInstance", id="a"), lambda item: item.slots), 3),
+        ("{}", after("RemoveNetworkInterface", limit(), instance="a"), 3),
+        ("{}", after("AddNetworkInterface", limit(), instance="a"), 2),
+        ("{gpus: 2}", limit(), 3),
+        ("{gpus: 2}", field(control("Cloud.GetInstance", id="a"), lambda item: item.gpus), 2),
+        (
+            "{network_interfaces_share_slots: false}",
+            after("AddNetworkInterface", limit(), instance="a"),
+            3,
+        ),
+        (
+            "{slots: 4, network_interfaces_share_slots: true, boot_disk_uses_slot: false}",
+            limit(),
+            3,
+        ),
+        (
+            "{}",
+            after(
+                "AddInstanceType",
+                after("AddInstance", limit("b"), id="b", type="u"),
+                instance_type={"name": "u"},
+            ),
+            3,
+        ),
+    ],
+)
+def test_attach_limit_keeps_the_other_settings_of_a_type(type_, probe, expected):
+    text = f"cloud: {{instance_types: {{t: {type_}}}, instances: {{id: a, type: t}}}}"
+    assert observe(probe, SmallServer(text, flags=Flags(3))) == expected
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields", "room"),
+    [
+        ("AddInstance", {"id": "b", "type": "m5.large"}, 26),
+        ("AddInstance", {"id": "b", "network_interface_count": 2}, 2),
+        ("ChangeInstance", {"id": "a", "type": ""}, "any number of"),
+        ("ChangeInstanceType", {"name": "attach-limit", "gpus": 1}, 2),
+    ],
+)
+def test_request_that_overrides_the_attach_limit_gets_a_notice(rpc, fields, room):
+    server = SmallServer("cloud: {provider: aws, instances: {id: a}}", flags=Flags(3))
+    notice = server.call(f"Cloud.{rpc}", **fields).notices[0]
+    assert notice.endswith(f"room for {room} volumes, but --attach-limit is 3")

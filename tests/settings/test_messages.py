@@ -240,3 +240,13 @@ def test_state_file_that_overrides_an_edit_gets_a_notice(tmp_path):
         file.write_text("cloud: {instance_types: {t: {slots: 2}}}")
         driver.restart()
         assert "overrides cloud.instance_types; --reset-state" in driver.log
+
+
+def test_state_file_that_overrides_the_attach_limit_gets_a_notice(tmp_path):
+    flags = ["--state", tmp_path / "state"]
+    start("empty-nodes", serve_options=flags).stop()
+    with start(serve_options=flags, attach_limit=3, strict=True) as driver:
+        assert "other limits than --attach-limit 3" in driver.log
+        driver.cloud.AddInstance(id="new")
+        driver.restart()
+        assert driver.cloud.GetInstance(id="new").slots == 3

@@ -235,7 +235,7 @@ def _instance(instance: Data) -> None:
 def _interfaces(instance: Data) -> None:
     interfaces, (usage, diagram) = instance["network_interfaces"], _slots(instance)
     _generic_view({"network_interfaces": interfaces or "none", "slots": f"{usage} {diagram}"})
-    if interfaces and "N" not in diagram:
+    if len(interfaces) > 1 and "N" not in diagram:
         _hint("network interfaces use slots only if the type sets network_interfaces_share_slots")
 
 

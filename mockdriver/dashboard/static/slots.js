@@ -26,11 +26,11 @@ export function usersOf(instance) {
   const boot = disks.filter((user) => user.kind === "boot");
   const others = disks.filter((user) => user.kind !== "boot");
   const builtIn = [...devices("gpu", instance.gpus), ...devices("local", instance.local_disks)];
-  // The server counts; interfaces share the slots if its count is higher than that of the disks.
+  // The server counts; the slots that no other device uses belong to the newest interfaces.
   const diskUsers = disks.filter((user) => user.usesSlot).length;
-  const shared = Number(instance.slot_users) > diskUsers + builtIn.length;
-  const interfaces = instance.network_interfaces.map((id) => ({
-    kind: "interface", id, state: "", waitsFor: "", usesSlot: shared,
+  const shared = Number(instance.slot_users) - diskUsers - builtIn.length;
+  const interfaces = instance.network_interfaces.map((id, index, all) => ({
+    kind: "interface", id, state: "", waitsFor: "", usesSlot: index >= all.length - shared,
   }));
   return [...boot, ...interfaces, ...builtIn, ...others];
 }
