@@ -96,6 +96,16 @@ class _LazyCommands(click.Group):
         assert isinstance(command, click.Command)
         return command
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(ctx, args)
+        except click.NoSuchOption as error:
+            # In `docker run IMAGE --scenario NAME`, the arguments replace the default command.
+            serve, flag = self.get_command(ctx, "serve"), error.option_name
+            if serve and any(flag in option.opts for option in serve.params):
+                ctx.fail(f"{flag} is an option of serve; put that command first: serve {flag}")
+            raise
+
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:

@@ -17,6 +17,7 @@ from mockdriver.endpoint import endpoint_url
 from mockdriver.journal.journal_file import JournalFile, JournalFileError
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
+from mockdriver.message_text import quoted
 from mockdriver.mounts.contents import Contents
 from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.targets import Targets
@@ -85,6 +86,8 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         with option_errors("--nodes", CannotJoin):
             for node in config.joining_nodes(server.state.loaded):
                 server.state.join(node)
+                notice = f"--nodes: the scenario does not list {quoted(node)}, so it is a new node"
+                server.state.option_notices.append(notice)
         agent_port = config.agents_address and AgentPort(config.agents_address, config)
         plan = _plan(config, server.cloud)
         http = http_servers(

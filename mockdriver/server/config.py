@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -71,11 +72,15 @@ class ServerConfig:
         return replace(load(shipped.DEFAULT, flags), instance_template=template)
 
     def joining_nodes(self, loaded: LoadedScenario) -> list[str]:
-        """Return the IDs in --nodes that join from the template. Patterns and `a,b` do not."""
-        if loaded.instance_template is None:
+        """Return the IDs in --nodes that join from the template.
+
+        Patterns, `all` and `a,b` do not, and neither does a single number that may be a count.
+        """
+        is_count = re.fullmatch("[0-9]{1,3}", " ".join(self.node_patterns))
+        if loaded.instance_template is None or is_count:
             return []
         ids = [text for text in self.node_patterns if set(text).isdisjoint("*?[,")]
-        return [id for id in ids if id not in loaded.instances]
+        return [id for id in ids if id not in loaded.instances and id.lower() != "all"]
 
 
 class OptionError(ValueError):

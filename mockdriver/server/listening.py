@@ -115,9 +115,13 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
     selected = dict.fromkeys(ids) if not (pattern_list := list(patterns)) else {}
     known = frozenset(ids)
     for pattern in pattern_list:
-        matches = [pattern] if pattern in known else fnmatch.filter(ids, pattern)
+        glob = "*" if pattern.lower() == "all" else pattern
+        matches = [pattern] if pattern in known else fnmatch.filter(ids, glob)
         if not matches:
-            raise EndpointError(f"--nodes: the cloud has no instance {single_quoted(pattern)}")
+            raise EndpointError(
+                f"--nodes: the cloud has no instance {single_quoted(pattern)}; "
+                "expected an ID, a pattern or all"
+            )
         selected |= dict.fromkeys(matches)
     chosen = [id for id in ids if id in selected]
     if len(chosen) > MAX_NODES:
