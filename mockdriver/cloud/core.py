@@ -8,7 +8,7 @@ from typing import Any
 
 from mockdriver.cloud import attaching
 from mockdriver.cloud.call_context import CallContext
-from mockdriver.cloud.errors import DiskSnapshotInUse, ZoneFull
+from mockdriver.cloud.errors import DiskSnapshotInUse, QuotaExceeded, ZoneFull
 from mockdriver.cloud.resources import (
     SOURCE_SNAPSHOT_TAG,
     Attachment,
@@ -86,7 +86,13 @@ class CloudCore:
             self.store.zones[zone]
 
     def check_capacity(self, disk: Disk, previous: Disk | None = None) -> None:
-        """Raise ZoneFull if a new or changed disk exceeds the capacity of a zone or of its type."""
+        """Raise QuotaExceeded or ZoneFull if a new or changed disk does not fit."""
+        if disk.type and (left_bytes := self.store.quota_left_bytes(disk.type)) is not None:
+            needed_gib = disk.size_gib * len(disk.zones)
+            if previous and previous.type == disk.type:
+                needed_gib -= previous.size_gib * len(previous.zones)
+            if needed_gib > to_gib(left_bytes):
+                raise QuotaExceeded(disk.type, needed_gib, to_gib(left_bytes))
         for zone in disk.zones:
             used_gib = previous.size_gib if previous and zone in previous.zones else 0
             type_used_gib = used_gib if previous and previous.type == disk.type else 0

@@ -251,6 +251,16 @@ class ZoneFull(CloudError):
         return error
 
 
+class QuotaExceeded(CloudError):
+    disk_type: str
+    size_gib: Gib
+    available_gib: Gib
+    text = (
+        "the region's quota for disk type {disk_type} has {available_gib:size} left, "
+        "but {size_gib:size} is needed"
+    )
+
+
 class DiskSnapshotNotReady(CloudError):
     id: str
     text = "snapshot {id} is not ready to use"

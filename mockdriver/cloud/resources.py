@@ -114,13 +114,14 @@ class DiskType:
     """A kind of disk. New disks span `replicas` zones and report the extra `topology` segments.
 
     `capacity_gib` limits the total size of the disks of this type in each zone. The zone's own
-    capacity still applies.
+    capacity still applies. `region_quota_gib` limits the sum over all zones.
     """
 
     name: str
     replicas: int = 1
     topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     capacity_gib: int | None = None
+    region_quota_gib: int | None = None
 
 
 class InstanceState(StrEnum):

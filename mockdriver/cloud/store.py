@@ -285,6 +285,13 @@ class Store:
             return None
         return max(0, type_.capacity_gib * GIB - self._disk_totals["bytes", zone, name])
 
+    def quota_left_bytes(self, name: str | None) -> int | None:
+        """Return what is left of a disk type's quota for the region, or None if it has none."""
+        type_ = self.disk_types.get(name or "")
+        if type_ is None or type_.region_quota_gib is None:
+            return None
+        return max(0, type_.region_quota_gib * GIB - self._disk_totals["quota", name])
+
     def type_users(self, name: str) -> int:
         return self._instance_totals["type", name]
 
@@ -565,6 +572,7 @@ def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:
         yield ("bytes", zone), disk.size_bytes
         if disk.type is not None:
             yield ("bytes", zone, disk.type), disk.size_bytes
+            yield ("quota", disk.type), disk.size_bytes
 
 
 def _instance_of(record: Any) -> object:

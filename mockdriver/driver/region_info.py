@@ -83,20 +83,27 @@ class RegionInfo:
             if zone in store.zones
         ]
 
-    def available_bytes(self, zones: Iterable[str], types: Choices) -> list[tuple[int, int]]:
-        """Return two amounts of free capacity for each zone, in bytes.
-
-        The first is available to all the disk types in `types` together. The second is the most
-        that is available to any one of them.
-        """
-        result = []
+    def available_bytes(self, zones: Iterable[str], types: Choices) -> tuple[int, int]:
+        """Return the free capacity for `types` in `zones`, and the size of the largest new disk."""
+        total = largest = 0
         with self._cloud.core as store:
+            quotas = {
+                name: left // replicas
+                for name, replicas in types.items()
+                if (left := store.quota_left_bytes(name)) is not None
+            }
+            unused_quotas = dict(quotas)
             for zone in zones:
-                total = store.available_bytes(zone)
-                limits = (store.type_available_bytes(zone, name) for name in types)
-                free = [total if limit is None else limit for limit in limits]
-                result.append((min(total, sum(free)), min(total, max(free))))
-        return result
+                in_zone = unused = store.available_bytes(zone)
+                for name in types:
+                    limit = store.type_available_bytes(zone, name)
+                    free = in_zone if limit is None else min(limit, in_zone)
+                    largest = max(largest, min(free, quotas.get(name, free)))
+                    share = min(free, unused, unused_quotas.get(name, free))
+                    total, unused = total + share, unused - share
+                    if name in quotas:
+                        unused_quotas[name] -= share
+        return total, largest
 
     def has_topology_keys(self, keys: Iterable[str]) -> bool:
         """Return whether every key is a topology key that a node or a type declares.

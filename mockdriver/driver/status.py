@@ -70,6 +70,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.DiskTypeNotSupported: Code.INVALID_ARGUMENT,
     cloud.DiskTypeLimitExceeded: Code.RESOURCE_EXHAUSTED,
     cloud.SlotsExhausted: Code.RESOURCE_EXHAUSTED,
+    cloud.QuotaExceeded: Code.RESOURCE_EXHAUSTED,
     cloud.ZoneFull: Code.RESOURCE_EXHAUSTED,
     cloud.DiskSnapshotElsewhere: Code.RESOURCE_EXHAUSTED,
     cloud.CloneElsewhere: Code.RESOURCE_EXHAUSTED,

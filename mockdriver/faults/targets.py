@@ -58,6 +58,7 @@ CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
     "create_disk": (
         "ZoneNotFound",
         "ZoneFull",
+        "QuotaExceeded",
         "DiskSizeNotAllowed",
         "DiskNotFound",
         "DiskSnapshotNotFound",
@@ -67,7 +68,7 @@ CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
         "Throttled",
     ),
     "delete_disk": ("DiskNotFound", "DiskInUse", "BootDiskInUse", "Throttled"),
-    "modify_disk": ("DiskNotFound", "DiskSizeNotAllowed", "ZoneFull", "Throttled"),
+    "modify_disk": ("DiskNotFound", "DiskSizeNotAllowed", "ZoneFull", "QuotaExceeded", "Throttled"),
     "create_snapshot": ("DiskNotFound", "Throttled"),
     "delete_snapshot": ("DiskSnapshotNotFound", "DiskSnapshotInUse", "Throttled"),
     "describe_snapshots": ("DiskSnapshotNotFound", "Throttled"),

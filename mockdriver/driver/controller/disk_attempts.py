@@ -77,6 +77,14 @@ class DiskAttempts:
             del self._remaining[name]
         return bool(self._remaining)
 
+    def rule_out_type(self, name: str | None) -> bool:
+        """Record that a type's quota is used up, and return whether to try another type.
+
+        No real driver does.
+        """
+        del self._remaining[name]
+        return self._leaves_full_zones and bool(self._remaining)
+
     def _rank(self, name: str | None) -> int:
         return self._ranks.get(self._remaining[name].zones[0], len(self._ranks))
 

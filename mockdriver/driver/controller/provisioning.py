@@ -8,7 +8,7 @@ from contextlib import suppress
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, DiskSnapshot, DiskType
 from mockdriver.cloud.api import ClientToken
-from mockdriver.cloud.errors import DiskNotFound, DiskSnapshotElsewhere, ZoneFull
+from mockdriver.cloud.errors import DiskNotFound, DiskSnapshotElsewhere, QuotaExceeded, ZoneFull
 from mockdriver.cloud.resources import format_size
 from mockdriver.driver import access, new_volumes, parameters, topology
 from mockdriver.driver.capabilities import (
@@ -147,6 +147,9 @@ class ProvisioningRpcs(ControllerBase):
                         any_zone=not context.has_topology,
                         new_zones=self._region.new_zones(zones),
                     )
+            except QuotaExceeded:
+                if not attempts.rule_out_type(type_):
+                    raise
             except (ZoneFull, DiskSnapshotElsewhere) as error:
                 # An error that a fault injected has no `zone` attribute, so blame the first zone.
                 zone = getattr(error, "zone", zones[0])

@@ -143,13 +143,13 @@ class QueryRpcs(ControllerBase):
             requested = [request.accessible_topology]
             zones = placement.zones_for(self._context, requested)
             zones = placement.accessible(self._context, zones, requested)
-        free = self._region.available_bytes(zones, types)
+        total, largest = self._region.available_bytes(zones, types)
         response = csi_pb2.GetCapacityResponse(
-            available_capacity=min(sum(total for total, _ in free), _INT64_MAX // GIB * GIB)
+            available_capacity=min(total, _INT64_MAX // GIB * GIB)
         )
         # The Kubernetes scheduler prefers maximum_volume_size to available_capacity. A volume must
         # fit in one zone, so report the most that one zone has free for one disk type.
-        largest = min(MAX_DISK_GIB * GIB, max((of_one_type for _, of_one_type in free), default=0))
+        largest = min(MAX_DISK_GIB * GIB, largest)
         unit = self._context.config.size_unit_bytes
         response.maximum_volume_size.value = largest - largest % unit
         response.minimum_volume_size.value = unit

@@ -105,6 +105,7 @@ error_codes:
   TooManyAttachments: ABORTED
   ZoneMismatch: ABORTED
   ZoneFull: INTERNAL
+  QuotaExceeded: INTERNAL
   DiskInUse: INTERNAL
 rpc_error_codes:
   ControllerPublishVolume: &aborted {Throttled: ABORTED}

@@ -217,5 +217,5 @@ error_codes:
   TooManyAttachments: INTERNAL
   DiskInUse: INTERNAL
 rpc_error_codes:
-  CreateVolume: {Throttled: ABORTED, ZoneFull: ABORTED}
-  ControllerExpandVolume: {DiskNotFound: INTERNAL, ZoneFull: INTERNAL}
+  CreateVolume: {Throttled: ABORTED, ZoneFull: ABORTED, QuotaExceeded: ABORTED}
+  ControllerExpandVolume: {DiskNotFound: INTERNAL, ZoneFull: INTERNAL, QuotaExceeded: INTERNAL}

@@ -193,6 +193,7 @@ error_codes:
   DiskTypeNotSupported: INTERNAL
   ZoneMismatch: INTERNAL
   ZoneFull: INTERNAL
+  QuotaExceeded: INTERNAL
 rpc_error_codes:
   CreateVolume: {Throttled: ABORTED}
   DeleteVolume: {Throttled: UNKNOWN, DiskInUse: UNKNOWN}
