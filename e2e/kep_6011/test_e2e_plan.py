@@ -56,14 +56,23 @@ def test_driver_without_kep_6011_capabilities_keeps_the_traditional_flow(set_up,
     assert kep.lookups().count == 0
 
 
-def test_attach_not_required_keeps_the_traditional_flow(kep, namespace):
-    namespace.create(csi_driver(kep.name, attachRequired=False))
+@pytest.mark.scenario(ONE_NODE.replace("node_credentials: false", "attach_on_stage: true"))
+def test_attach_not_required_keeps_the_traditional_flow(environment, driver, node, namespace):
+    namespace.create(csi_driver(driver.name, attachRequired=False))
+    started = node("i-1")  # no attacher is running
 
-    node = kep.node()  # no attacher is running
+    disk = run_pod_with_new_volume(environment)
 
-    assert node.registration(kep.name) is None
-    assert node.allocatable_count(kep.name) == 3
-    assert kep.driver.calls.wait_for("NodeGetInfo")[0].request == {}
+    assert started.registration(driver.name) is None
+    assert started.allocatable_count(driver.name) == 2
+    assert driver.calls.wait_for("NodeGetInfo")[0].request == {}
+    assert driver.control.cloud.GetDisk(id=disk).instances == ["i-1"]
+    namespace.delete(POD, "pod")
+    assert driver.calls.order(disk, until="NodeUnstageVolume") == [
+        *("CreateVolume", "NodeStageVolume", "NodePublishVolume"),
+        *("NodeUnpublishVolume", "NodeUnstageVolume"),
+    ]
+    driver.control.verify_rules()
 
 
 def test_scheduling_uses_controller_side_topology(kep, environment, namespace):

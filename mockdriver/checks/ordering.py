@@ -23,7 +23,7 @@ def setup_order(call: Call, history: History, driver: DriverContext) -> Findings
     request, capabilities = call.request, history.capabilities.on
     if call.rpc == "NodePublishVolume" and inline_volumes.is_requested(request):
         return  # Inline volumes are neither attached nor staged.
-    if can.PUBLISH_UNPUBLISH_VOLUME in capabilities:
+    if can.PUBLISH_UNPUBLISH_VOLUME in capabilities and not driver.config.attach_on_stage:
         steps = [Step(ATTACHED, id) for id in history.ids_of(call.node_id)]
         yield from min(
             (list(_require(request.volume_id, step, history)) for step in steps), key=len
@@ -98,7 +98,7 @@ def detach_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 def delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
     uses = _uses(call.request.volume_id, history, driver)
-    if can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities:
+    if _co_attaches(driver):
         yield from _report(Hazard.DELETE_IN_USE, uses, driver)
         return
     is_published = any(item.exists for item in _in_state(PUBLISHED, uses))
@@ -181,9 +181,14 @@ def node_expansion(call: Call, history: History, _: DriverContext) -> Findings:
         yield Finding(Hazard.NODE_EXPANSION, detail, former_rule=Hazard.NODE_EXPANSION)
 
 
+def _co_attaches(driver: DriverContext) -> bool:
+    config = driver.config
+    return can.PUBLISH_UNPUBLISH_VOLUME in config.capabilities and not config.attach_on_stage
+
+
 def _uses(volume_id: str, history: History, driver: DriverContext) -> list[Belief]:
-    """Return a volume's attachments, or its mounts if the driver does not attach."""
-    attaches = can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities
+    """Return a volume's attachments, or its mounts if the CO does not attach."""
+    attaches = _co_attaches(driver)
     steps = history.steps
     return _on_existing_nodes((steps.attachments if attaches else steps.mounts)(volume_id), driver)
 

@@ -73,6 +73,7 @@ class DriverConfig:
     ignored_mount_options: tuple[str, ...] = ()
     instance_template: InstanceTemplate | None = None
     report_published_volumes: bool = True
+    attach_on_stage: bool = False
 
 
 class DriverContext:

@@ -20,6 +20,7 @@ from mockdriver.driver.node_metadata import NodeMetadata, require_running
 from mockdriver.driver.observer import CallObserver
 from mockdriver.driver.pipeline import EndProcess, Handler, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
+from mockdriver.driver.stage_attachments import StageAttachments
 from mockdriver.driver.volume_limits import NodeInfo, controller_side_limit
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Journal
@@ -160,8 +161,10 @@ class Driver(DriverContext):
         return handle
 
     def _node_service(self, node_id: str | None) -> NodeService:
+        metadata = NodeMetadata(self.cloud, self.topology, node_id)
         return NodeService(
-            metadata=NodeMetadata(self.cloud, self.topology, node_id),
+            metadata=metadata,
+            attachments=StageAttachments(self, metadata) if self.config.attach_on_stage else None,
             mounts=None if node_id is None else self.mounts.of_node(node_id),
             config=self.config,
             cloud=self.client if self.config.node_credentials else None,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import Any
 
 from csi_spec import csi_pb2
@@ -20,6 +21,7 @@ from mockdriver.driver.cloud_client import CloudClient, recent_writes
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
+from mockdriver.driver.stage_attachments import StageAttachments
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import mount_options, safe_path
 from mockdriver.mounts.mount_table import MountTable, Published
@@ -49,7 +51,7 @@ class NodeService:
     """The node plugin of one instance.
 
     `cloud` is None on a node without cloud credentials, which KEP-6011 makes possible. `mounts` is
-    None if the scenario has no instance.
+    None if the scenario has no instance. `attachments` is set if the node attaches its own disks.
     """
 
     def __init__(
@@ -58,7 +60,9 @@ class NodeService:
         mounts: MountTable | None,
         config: DriverConfig,
         cloud: CloudClient | None,
+        attachments: StageAttachments | None = None,
     ) -> None:
+        self._attachments = attachments
         self._metadata = metadata
         self._table = mounts
         self._config = config
@@ -120,7 +124,10 @@ class NodeService:
         disk = self._disk(request.volume_id)
         use, key = self._volume_access(disk, request.volume_capability), (request.volume_id, path)
         table = self._mounts()
-        with table.lock:
+        attaching = self._attachments and self._attachments.attached(
+            disk.id, request.volume_capability, caller
+        )
+        with attaching or nullcontext(), table.lock:
             existing = table.staged.get(key)
             if existing is None:
                 self._require_usable(disk, request.volume_capability)
@@ -146,6 +153,8 @@ class NodeService:
                 del table.staged[request.volume_id, path]
             else:
                 self._disk(request.volume_id)
+        if self._attachments and all(id != request.volume_id for id, _ in list(table.staged)):
+            self._attachments.detach(request.volume_id, caller)
         return csi_pb2.NodeUnstageVolumeResponse()
 
     def NodePublishVolume(
@@ -352,7 +361,8 @@ class NodeService:
             node_id = self._metadata.node_id()
             raise NotUsable(
                 f"volume {single_quoted(disk.id)} is not attached to node "
-                f"{single_quoted(node_id)}; call ControllerPublishVolume first"
+                f"{single_quoted(node_id)}; call ControllerPublishVolume first, "
+                "or set driver.attach_on_stage for attachRequired: false"
             )
 
     def _require_staged(self, table: MountTable, volume_id: str, staging: str) -> None:

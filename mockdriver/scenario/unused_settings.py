@@ -36,11 +36,12 @@ _REQUIREMENTS = {
     "driver.topology_keys": _TOPOLOGY,
     "driver.node_info_reply": ("node.NODE_INFO_FROM_CONTROLLER",),
     "driver.mutable_parameters": ("controller.MODIFY_VOLUME", "driver.reject_unknown_parameters"),
+    "driver.attach_on_stage": ("node.STAGE_UNSTAGE_VOLUME",),
     "driver.batch_lookups": ("controller.GET_NODE_INFO",),
     "driver.report_published_volumes": ("controller.GET_NODE_INFO",),
     "cloud.provider_rate_limits": (_PROVIDER,),
     "cloud.clones_stay_in_zone": ("controller.CLONE_VOLUME",),
-    "cloud.stuck_attach_timeout": ("controller.PUBLISH_UNPUBLISH_VOLUME",),
+    "cloud.stuck_attach_timeout": ("controller.PUBLISH_UNPUBLISH_VOLUME", "driver.attach_on_stage"),
     "cloud.instance_types.*.topology": _TOPOLOGY,
     "cloud.disk_types.*.topology": _TOPOLOGY,
     "cloud.instance_template.topology": _TOPOLOGY,
@@ -99,6 +100,7 @@ def unusable_settings(driver: DriverModel, store: Store, flags: Flags) -> dict[s
     # A flag that turns a capability off overrides the scenario on purpose, so it causes no warning.
     available = _switches(driver) | {name: True for name, is_on in flags.capabilities if is_on}
     available[_PROVIDER] = store.region.provider != GENERIC_PROVIDER
+    available["driver.attach_on_stage"] = driver.attach_on_stage
     available["driver.reject_unknown_parameters"] = driver.reject_unknown_parameters
     return {
         setting: f"has no effect without {required[0]}"

@@ -132,6 +132,7 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         reject_unknown_parameters=driver.reject_unknown_parameters,
         reject_multi_node_file_systems=driver.reject_multi_node_file_systems,
         node_credentials=driver.node_credentials,
+        attach_on_stage=driver.attach_on_stage,
         report_published_volumes=driver.report_published_volumes,
         batch_lookups=driver.batch_lookups,
         max_volume_id_bytes=driver.max_volume_id_bytes,

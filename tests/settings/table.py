@@ -458,6 +458,7 @@ OPTIONS = [
 WITHOUT_PROBE = {
     "It describes the file, and does not affect the driver": ["scenario", "about", "$schema"],
     "It is a test itself; see tests/play": ["story"],
+    "See tests/driver/test_attach_on_stage.py": ["driver.attach_on_stage"],
     "It is output only": ["Fault.matched", "Fault.acted", "Fault.warnings", "Fault.notices"],
     "It needs concurrent calls; see tests/driver": [
         "driver.batch_lookups",

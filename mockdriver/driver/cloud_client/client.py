@@ -237,7 +237,7 @@ class CloudClient:
         instance: str,
         caller: RpcContext,
         *,
-        precondition: Precondition,
+        precondition: Precondition | None = None,
         tags: Mapping[str, str],
         any_zone: bool,
         replaces_tags: TagRule | None = None,
