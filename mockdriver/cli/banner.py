@@ -7,7 +7,7 @@ import os
 import shlex
 import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from urllib.parse import quote
 
@@ -23,10 +23,13 @@ from mockdriver.driver.capabilities import (
 )
 from mockdriver.driver.driver import Role
 from mockdriver.endpoint import DEFAULT_ENDPOINT, Address, TcpAddress, endpoint_url
+from mockdriver.scenario.shipped import EMPTY_NODES
 from mockdriver.server.assembly import RunningServer
 
 FIRST_VOLUME = "pvc-1"
-_SANITY_SCENARIO = "csi-sanity"
+_SANITY_FLAGS = (
+    r"--csi.testnodevolumeattachlimit --ginkgo.skip='\b(Controller|Node)GetCapabilities should'"
+)
 
 
 def banner(running: RunningServer) -> str:
@@ -39,6 +42,7 @@ def banner(running: RunningServer) -> str:
         driver = state.driver
         topology = {} if plan.node_id is None else driver.topology_of(plan.node_id)
         spare = state.cloud.inspect(lambda store: _spare_volume(store, plan.node_id))
+        lines += _expected_failures(running)
         lines += grpcurl_lines(
             plan.endpoint,
             plan.node_id,
@@ -50,6 +54,14 @@ def banner(running: RunningServer) -> str:
         lines += ctl_lines(plan.control, running.urls.get("dashboard"))
         lines += _sanity_lines(plan.endpoint, running)
     return "\n".join(lines)
+
+
+def _expected_failures(running: RunningServer) -> Iterator[str]:
+    state = running.server.state
+    if state.loaded.faults:
+        yield "This scenario injects faults, so a command may fail until you repeat it."
+    if seconds := state.cloud.settings.stuck_attach_timeout_seconds:
+        yield f"In this scenario, a publish to a full node fails only after {seconds:g} seconds."
 
 
 def _spare_volume(store: Store, node_id: str | None) -> str | None:
@@ -134,22 +146,13 @@ def ctl_lines(control: Address | None, dashboard_url: str | None) -> list[str]:
 def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
     plan = running.plan
     target = f"dns:///{endpoint}" if isinstance(endpoint, TcpAddress) else str(endpoint)
-    command = f"  csi-sanity --csi.endpoint {shlex.quote(target)} --csi.testnodevolumeattachlimit"
-    lines = [
-        "csi-sanity 5.6.0 rejects the two KEP-6011 capabilities, so its scenario turns them off."
-    ]
-    if running.server.state.loaded.name == _SANITY_SCENARIO:
-        capabilities = running.server.state.driver.config.capabilities
-        if capabilities.all_on(GET_NODE_INFO) or capabilities.all_on(NODE_INFO_FROM_CONTROLLER):
-            lines = ["Two specs of csi-sanity 5.6.0 reject the KEP-6011 capabilities."]
-            command += r" --ginkgo.skip='\b(Controller|Node)GetCapabilities should'"
-        lines += ["Run the suite:"]
-    elif plan.control is not None and plan.follow and not plan.node_sockets:
-        load = _ctl(plan.control, f"load {_SANITY_SCENARIO}")
-        lines += ["Load that scenario, which replaces all state, and run the suite:", load]
+    lines = ["csi-sanity needs an empty node, and two of its specs predate KEP-6011."]
+    if plan.control is not None and not plan.node_sockets:
+        load = _ctl(plan.control, f"load {EMPTY_NODES}")
+        lines += ["Replace all state, and run the other specs:", load]
     else:
-        lines += [f"Start the server with --scenario {_SANITY_SCENARIO}, then run the suite:"]
-    return [*lines, command]
+        lines += [f"Start the server with --scenario {EMPTY_NODES}, and run the other specs:"]
+    return [*lines, f"  csi-sanity --csi.endpoint {shlex.quote(target)} {_SANITY_FLAGS}"]
 
 
 def _ctl(control: Address, arguments: str) -> str:

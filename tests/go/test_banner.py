@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from mockdriver.cli.banner import ctl_lines
+from mockdriver.scenario import shipped
 from tests.conftest import Serve
 from tests.serving import ServerHandle
 from tools.go_programs import program
@@ -154,11 +155,29 @@ def test_csi_sanity_commands_pass(serve, tcp):
 
 
 @pytest.mark.extended
-def test_csi_sanity_command_passes_with_the_kep_capabilities(serve):
-    capabilities = ("--capability=GET_NODE_INFO=on", "--capability=NODE_INFO_FROM_CONTROLLER=on")
-    server = serve("--scenario=csi-sanity", *capabilities)
+def test_csi_sanity_command_passes_with_an_attach_limit(serve):
+    server = serve("--attach-limit=3", "--node=i-new")
+    *_, load, run = server.stdout().splitlines()
     path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
+    shell(load)
 
-    output = shell(server.stdout().splitlines()[-1], PATH=path, TMPDIR=str(server.directory))
+    assert "100 Passed" in shell(run, PATH=path, TMPDIR=str(server.directory))
 
-    assert "100 Passed" in output
+
+ANNOUNCED_FAILURES = {
+    "attach-gets-stuck": "fails only after 90 seconds",
+    "full-node": "has no free slot",
+    "node-info-unavailable-at-registration": "injects faults",
+}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", shipped.names())
+def test_commands_work_in_each_built_in_scenario_or_say_why_not(grpcurl, serve, name):
+    server = serve("--scenario", name)
+
+    if name in ANNOUNCED_FAILURES:
+        assert ANNOUNCED_FAILURES[name] in server.stdout()
+    else:
+        assert run_grpcurl_lines(server, grpcurl)[-1] == {}
+    assert "loaded scenario" in shell(f"{ctl(server)[-1]} --strict")
