@@ -41,6 +41,9 @@ def _alias(rpc: str, *positional: str, returns: str = "", **fixed: Any) -> Attri
             value = getattr(call.all(**named, **fields, **fixed), returns)
             return value if isinstance(value, int) else list(value)
         response: Message = call(**named, **fields, **fixed)
+        if hasattr(response, "notices"):
+            # They are already printed, and callers compare the result with that of a later read.
+            response.ClearField("notices")
         return response if response.DESCRIPTOR.fields else None
 
     return _adapted(rpc, method)
