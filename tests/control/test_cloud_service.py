@@ -77,6 +77,7 @@ def test_add_list_and_remove_zones(server: SmallServer) -> None:
 def test_add_change_and_remove_instance_types(server: SmallServer) -> None:
     added = server.data("Cloud.AddInstanceType", instance_type={"name": "new", "slots": 9})
     defaults = {"network_interfaces_share_slots": False, "gpus": "0", "local_disks": "0"}
+    defaults["first_interface_uses_slot"] = True
     assert added == {"name": "new", "slots": "9", "boot_disk_uses_slot": True, **defaults}
     changed = server.data("Cloud.ChangeInstanceType", name="new", boot_disk_uses_slot=False)
     assert changed == {"name": "new", "slots": "9", "boot_disk_uses_slot": False, **defaults}

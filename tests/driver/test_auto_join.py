@@ -160,7 +160,8 @@ def test_template_fills_only_the_omitted_fields_of_a_node_that_may_join():
     [
         ([], "us-central1-c", "us-central1-c"),
         ([], "us-central1-f", "us-central1-f"),
-        ([], "europe-west1-b", "us-central1-a"),
+        ([], "europe-west1-b", "europe-west1-b"),
+        ([], "nowhere", "us-central1-a"),
         (["us-central1-b"], "us-central1-c", "us-central1-b"),
     ],
 )
@@ -286,7 +287,7 @@ def test_batched_stale_lookup_shows_the_disks_of_a_new_node():
 )
 def test_fault_may_name_a_node_that_has_not_joined(node, warns):
     loaded = loads(scenario(faults=[{"rpc": "*", "node_id": node, "code": "INTERNAL"}]))
-    assert bool(loaded.warnings) is warns
+    assert bool(loaded.notices) is warns
 
 
 @pytest.mark.parametrize("seed", seeds(20))

@@ -76,7 +76,8 @@ def test_stage_and_publish_require_the_volume_to_be_attached(
         result = call(node, volume)
         assert result.code == "FAILED_PRECONDITION"
         assert result.message == (
-            f"volume '{volume}' is not attached to node 'i-1'; call ControllerPublishVolume first"
+            f"volume '{volume}' is not attached to node 'i-1'; call ControllerPublishVolume first, "
+            "or set driver.attach_on_stage for attachRequired: false"
         )
 
 

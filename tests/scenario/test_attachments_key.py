@@ -121,5 +121,5 @@ def test_count_from_accepts_zero_and_the_export_keeps_it() -> None:
     cloud = cloud_of("instances: {id: 'i-{n}', count: 3, count_from: 0, zones: [a, a]}")
     assert [item.id for item in cloud.core.store.instances] == ["i-0", "i-1", "i-2"]
     assert cloud_data(cloud.snapshot(), [])["instances"] == [
-        {"id": "i-{n}", "zone": "a", "count": 3, "count_from": 0}
+        {"id": "i-{n}", "count": 3, "count_from": 0}
     ]
