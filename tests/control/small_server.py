@@ -7,6 +7,7 @@ from typing import Any
 from google.protobuf import json_format, message_factory
 from google.protobuf.message import Message
 
+from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext, Cloud
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.runtime import Runtime, VirtualRuntime
@@ -14,6 +15,7 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.flags import NO_FLAGS
 from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import DriverOverrides, make_server
+from tests.driver.small_driver import Peer
 
 SCENARIO = """\
 scenario: small
@@ -45,6 +47,13 @@ class SmallServer:
         service, _, name = rpc.partition(".")
         request = make_request(rpc, **fields)
         return self.control.call(service, name, request, caller or CallContext(self.runtime))
+
+    def csi(self, request: Message) -> Any:
+        """Send a request to the Controller service. Raises Aborted."""
+        rpc = request.DESCRIPTOR.name.removesuffix("Request")
+        handler: Any = self.server.state.driver.handlers(None)["Controller"][rpc]
+        response = handler(request.SerializeToString(), Peer())
+        return getattr(csi_pb2, f"{rpc}Response").FromString(response)
 
     def data(self, rpc: str, **fields: Any) -> dict[str, Any]:
         """Call an RPC and return its response as protobuf JSON, in which int64 is a string."""

@@ -9,6 +9,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from mockdriver.cloud import Disk
 from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.changes import Change
 from mockdriver.driver.new_volumes import NAME_TAG
@@ -44,6 +45,8 @@ class References(NamedTuple):
     """The volume ID in a CreateVolume response."""
     sources: tuple[tuple[str, str], ...]
     """A (snapshot ID, source volume ID) pair for each snapshot or group that the call created."""
+    snapshot_name: str
+    """The name in a request to create a snapshot or a group."""
 
 
 class IndexedCall(NamedTuple):
@@ -82,6 +85,8 @@ class CallIndex(NamedTuple):
     """The name that each volume had in its CreateVolume request, by volume ID."""
     sources: dict[str, list[str]]
     """Source volumes by snapshot ID."""
+    disks: dict[str, Disk]
+    """The existing and the removed disks, by ID."""
 
     def since(self, after: int) -> CallIndex:
         """Return the index of the calls after the one with this sequence number."""
@@ -98,7 +103,8 @@ class Indexer:
     def index(self, changes: Iterable[Change] = ()) -> CallIndex:
         entries = self._state.journal.entries()
         calls = [IndexedCall(entry, self._references(entry), []) for entry in entries]
-        names, sources = self._state.cloud.inspect(_names_and_sources)
+        disks, sources = self._state.cloud.inspect(_disks_and_sources)
+        names = {id: disk.tags[NAME_TAG] for id, disk in disks.items() if NAME_TAG in disk.tags}
         sources |= {change.snapshot: [change.volume] for change in changes if change.snapshot}
         _assign_creations(calls, {name: id for id, name in names.items()})
         for _, references, volumes in calls:
@@ -110,7 +116,7 @@ class Indexer:
             volumes.extend(references.volumes)
             for snapshot in references.snapshots:
                 volumes.extend(sources.get(snapshot, ()))
-        return CallIndex(calls, names, sources)
+        return CallIndex(calls, names, sources, disks)
 
     def eventful_calls(self) -> list[IndexedCall]:
         """Return the calls that could have a problem, without their volumes.
@@ -136,20 +142,19 @@ def can_name_volume(kind: DroppedKind) -> bool:
     return any(path.partition(".")[0] in fields for path in (*_VOLUME_FIELDS, *_SNAPSHOT_FIELDS))
 
 
-def _names_and_sources(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
-    """Return the volume names and snapshot sources that the cloud has, or had before a deletion.
+def _disks_and_sources(store: Store) -> tuple[dict[str, Disk], dict[str, list[str]]]:
+    """Return the disks and snapshot sources that the cloud has, or had before a deletion.
 
     The journal alone is not enough: it can be cleared, and a call can create a resource without
     returning its ID.
     """
-    disks = (*store.removed_disks, *store.disks)
-    names = {disk.id: disk.tags[NAME_TAG] for disk in disks if NAME_TAG in disk.tags}
+    disks = {disk.id: disk for disk in (*store.removed_disks, *store.disks)}
     sources: dict[str, list[str]] = {}
     for snapshot in (*store.removed_snapshots, *store.snapshots):
         sources[snapshot.id] = [snapshot.disk]
         if group := snapshot.tags.get(GROUP_TAG):
             sources.setdefault(group, []).append(snapshot.disk)
-    return names, sources
+    return disks, sources
 
 
 def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) -> None:
@@ -201,6 +206,7 @@ def _decode(entry: Entry) -> References:
         name=getattr(request, "name", "") if entry.rpc == "CreateVolume" else "",
         created="".join(_values(response, "volume.volume_id")),
         sources=tuple(sources),
+        snapshot_name=getattr(request, "name", "") if "Snapshot" in entry.rpc else "",
     )
 
 

@@ -8,8 +8,8 @@ from math import inf
 
 from mockdriver.cloud import InstanceState
 from mockdriver.cloud.store import Store
+from mockdriver.control.diagnostics.shown_names import ELLIPSIS, Search
 from mockdriver.control.v1 import diagnostics_pb2 as pb
-from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.faults.pattern import Pattern
 
 NEARLY_FULL = 0.8
@@ -22,8 +22,8 @@ def rank_instances(
 
     Unless the request sets `unsorted`, the instances in `problems` come first, then the fullest.
     """
-    id_pattern, usage = Pattern(request.id or "*"), Counter[str]()
-    holders = _holders(store, request.volume_id.casefold()) if request.volume_id else None
+    id_pattern, usage = Pattern(request.id.replace(ELLIPSIS, "*") or "*"), Counter[str]()
+    holders = _holders(store, request.volume_id) if request.volume_id else None
     ranks: dict[str, tuple[int, float, int]] = {}
     types: set[str | None] = set()
     for instance in store.instances:
@@ -36,7 +36,7 @@ def rank_instances(
             usage["slots"] += slots
             usage["slot_users"] += used
         if (
-            id_pattern.matches(instance.id)
+            (id_pattern.matches(instance.id) or id_pattern.matches(instance.id.rpartition("/")[2]))
             and request.type in ("", instance.type)
             and request.zone in ("", instance.zone)
             and (holders is None or instance.id in holders)
@@ -68,10 +68,9 @@ def _level(fraction: float) -> str:
 
 
 def _holders(store: Store, text: str) -> set[str]:
-    """Return the instances that have a disk whose ID or CSI name contains `text`."""
+    """Return the instances that have a disk whose ID, CSI name or claim contains `text`."""
     return {
         attachment.instance
-        for disk in store.disks
-        if text in disk.id.casefold() or text in disk.tags.get(NAME_TAG, "").casefold()
+        for disk in filter(Search(text).finds_volume, store.disks)
         for attachment in store.attachments_of(disk.id)
     }

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 
-from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.call_index import IndexedCall
 from mockdriver.control.v1 import diagnostics_pb2 as pb
-from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, parameters_of
 from mockdriver.journal.explanations import EXPLANATIONS
 from mockdriver.journal.violations import Rule, Violations, merge
 
@@ -73,16 +71,6 @@ def problems_by_node(calls: Iterable[IndexedCall]) -> dict[str, pb.NodeProblems]
             counts.errors += call.failed
             counts.errors_with_findings += call.failed and bool(entry.notes or entry.warnings)
     return dict(nodes)
-
-
-def claim_of(volume_id: str, store: Store) -> str:
-    """Return the `namespace/name` of the PVC in a volume's parameters, or an empty string."""
-    disk = store.disks.get(volume_id)
-    parameters = None if disk is None else parameters_of(disk)
-    if not isinstance(parameters, dict):
-        return ""
-    parts = (parameters.get(f"{KUBERNETES_PREFIX}pvc/{key}") for key in ("namespace", "name"))
-    return "/".join(part for part in parts if part and isinstance(part, str))
 
 
 def _problems(call: IndexedCall) -> Iterator[tuple[str, str, str]]:

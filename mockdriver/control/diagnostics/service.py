@@ -23,8 +23,14 @@ from mockdriver.control.diagnostics.call_index import (
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.presets import Preset
-from mockdriver.control.diagnostics.problems import claim_of, group_problems, problems_by_node
+from mockdriver.control.diagnostics.problems import group_problems, problems_by_node
 from mockdriver.control.diagnostics.relevance import choose_timelines
+from mockdriver.control.diagnostics.shown_names import (
+    Search,
+    claim_of,
+    full_names,
+    volumes_of_claim,
+)
 from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.diagnostics.volumes import search_volumes
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
@@ -72,7 +78,9 @@ class DiagnosticsService:
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
         index = self._index(Preset(request.preset), changes)
-        selection = Selection(index.since(after), request.volume_id, request.node_id, self._type_of)
+        volume, volume_warning = self._resolve(VOLUME, request.volume_id, index, changes)
+        node, node_warning = self._resolve(NODE, request.node_id, index, changes)
+        selection = Selection(index.since(after), volume, node, self._type_of)
         events = selection.events(changes)
         shown = [
             event
@@ -86,7 +94,7 @@ class DiagnosticsService:
             total=len(shown),
             hidden=len(events) - len(shown),
             incomplete="; ".join(filter(None, (calls_gap, changes_gap))),
-            warnings=self._unknown_names(request, index, changes),
+            warnings=filter(None, (volume_warning, node_warning)),
         )
 
     def ChooseTimelines(
@@ -109,7 +117,7 @@ class DiagnosticsService:
         groups = group_problems(index.calls, tallies)
         for group in groups:
             group.volume_name = index.names.get(group.volume_id, "")
-            group.claim = self._state.cloud.inspect(partial(claim_of, group.volume_id))
+            group.claim = claim_of(index.disks.get(group.volume_id))
         gap = self._journal.gap(0, lambda dropped: not dropped.uneventful)
         return pb.ListProblemsResponse(problems=groups, incomplete=gap)
 
@@ -198,25 +206,42 @@ class DiagnosticsService:
         )
         return message
 
-    def _unknown_names(
-        self, request: pb.GetTimelineRequest, index: CallIndex, changes: list[Change]
-    ) -> Iterator[str]:
-        disks, nodes = known_ids(VOLUME, self._state), known_ids(NODE, self._state)
-        disks += [*index.names.values(), *index.sources]
-        for call in index.calls:
-            disks += [*call.volumes, *call.references.snapshots]
-            nodes.append(call.node)
-        for change in changes:
-            if not change.fault:
-                disks += [change.volume, *change.affected_volumes]
-                nodes.append(change.node)
-        for kind, name, known in (
-            ("volume", request.volume_id, disks),
-            ("node", request.node_id, nodes),
-        ):
-            if name and name not in known:
-                names = list(dict.fromkeys(filter(None, known)))
-                yield f"{kind}_id: {unknown_name_error(kind, name, names)}"
+    def _resolve(
+        self, kind: str, name: str, index: CallIndex, changes: list[Change]
+    ) -> tuple[str, str]:
+        """Return the volume or node that a name stands for, and a warning unless there is one."""
+        known = [*known_ids(kind, self._state), *_mentioned(kind, index, changes)]
+        if not name or name in known:
+            return name, ""
+        found = full_names(name, known)
+        if kind == VOLUME and not found:
+            # A claim that was deleted and created again stands for its current volume.
+            found = self._state.cloud.inspect(
+                lambda store: (
+                    volumes_of_claim(name, store.disks)
+                    or volumes_of_claim(name, store.removed_disks)
+                )
+            )
+        if len(found) == 1:
+            return found[0], ""
+        if found:
+            problem = f"matches {len(found)} {kind}s; use a full ID, such as {quoted(found[-1])}"
+            return name, f"{kind}_id: {quoted(name)} {problem}"
+        names = dict.fromkeys(filter(None, known))
+        return name, f"{kind}_id: {unknown_name_error(kind, name, names)}"
+
+
+def _mentioned(kind: str, index: CallIndex, changes: list[Change]) -> list[str]:
+    """Return the names by which the calls and the changes refer to volumes, or to nodes."""
+    changes = [change for change in changes if not change.fault]
+    if kind == NODE:
+        return [call.node for call in index.calls] + [change.node for change in changes]
+    names = [*index.names.values(), *index.sources]
+    for call in index.calls:
+        names += [*call.volumes, *call.references.snapshots]
+    for change in changes:
+        names += [change.volume, *change.affected_volumes]
+    return names
 
 
 def _timeline_could_show(request: pb.GetTimelineRequest, dropped: DroppedKind) -> bool:
@@ -237,7 +262,7 @@ def _search_could_find(request: pb.SearchCallsRequest, dropped: DroppedKind) -> 
 def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[IndexedCall]:
     def volumes(call: IndexedCall) -> Iterable[str]:
         names = (index.names.get(id, "") for id in call.volumes)
-        return (*call.volumes, *call.references.snapshots, *names)
+        return (*call.volumes, *call.references.snapshots, call.references.snapshot_name, *names)
 
     def texts(call: IndexedCall) -> Iterable[str]:
         entry = call.entry
@@ -249,12 +274,20 @@ def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[Indexe
     conditions: list[tuple[str, Callable[[IndexedCall], Iterable[str]]]] = [
         (request.rpc, lambda call: [call.entry.rpc]),
         (request.node_id, lambda call: [call.node]),
-        (request.volume_id, volumes),
         (request.text, texts),
     ]
     for text, values in conditions:
-        if wanted := text.casefold():
-            calls = [call for call in calls if any(wanted in v.casefold() for v in values(call))]
+        if text:
+            search = Search(text)
+            calls = [call for call in calls if any(map(search.finds, values(call)))]
+    if request.volume_id:
+        search = Search(request.volume_id)
+        found = {id for id, disk in index.disks.items() if search.finds_volume(disk)}
+        calls = [
+            call
+            for call in calls
+            if not found.isdisjoint(call.volumes) or any(map(search.finds, volumes(call)))
+        ]
     return calls
 
 

@@ -3,26 +3,21 @@
 from __future__ import annotations
 
 from mockdriver.cloud.store import Store
-from mockdriver.control.diagnostics.problems import claim_of
+from mockdriver.control.diagnostics.shown_names import Search, claim_of
 from mockdriver.control.v1 import diagnostics_pb2 as pb
 from mockdriver.driver.new_volumes import NAME_TAG
 
 
 def search_volumes(text: str, limit: int, store: Store) -> pb.SearchVolumesResponse:
-    """Return the first `limit` volumes whose ID or CSI name contains `text`, ignoring case."""
-    text = text.casefold()
-    attached = {attachment.disk for attachment in store.attachments}
-    disks = [
-        disk
-        for disk in store.disks
-        if text in disk.id.casefold() or text in disk.tags.get(NAME_TAG, "").casefold()
-    ]
+    """Return the first `limit` volumes whose ID, CSI name or claim contains `text`."""
+    disks = list(filter(Search(text).finds_volume, store.disks) if text else store.disks)
+    attached = set(store.attachments_of)
     disks.sort(key=lambda disk: (NAME_TAG not in disk.tags, disk.id in attached, disk.boot))
     volumes = [
         pb.VolumeSummary(
             id=disk.id,
             name=disk.tags.get(NAME_TAG, ""),
-            claim=claim_of(disk.id, store),
+            claim=claim_of(disk),
             instances=[attachment.instance for attachment in store.attachments_of(disk.id)],
         )
         for disk in disks[:limit]
