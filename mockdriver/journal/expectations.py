@@ -39,12 +39,12 @@ def check_count(
     count = len(matching)
     problem = f"expected {_describe_bounds(at_least, at_most)}{call_filter}, found {count}"
     if count < at_least:
-        problem += _gap_hint(gap)
+        problem += gap_hint(gap)
         nearest, description = call_filter.nearest(calls, without=matching)
     elif at_most is None or (count <= at_most and not gap):
         return Verdict(True, count)
     elif count <= at_most:
-        return Verdict(False, count, f"{problem}, but the count may be incomplete{_gap_hint(gap)}")
+        return Verdict(False, count, f"{problem}, but the count may be incomplete{gap_hint(gap)}")
     else:
         nearest, description = call_filter.nearest(matching)
     return Verdict(False, count, f"{problem}; {description}", nearest)
@@ -78,7 +78,7 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
         if matched:
             previous = calls[start - 1]
             problem += f", after call {previous.sequence}, {previous.rpc}"
-        problem += f": found none{_gap_hint(gap)}"
+        problem += f": found none{gap_hint(gap)}"
         earlier = len(step.matching(calls[:start]))
         if earlier:
             problem += f"; {plural(earlier, 'matching call')} came earlier"
@@ -87,5 +87,5 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
     return Verdict(True, len(steps))
 
 
-def _gap_hint(gap: str) -> str:
+def gap_hint(gap: str) -> str:
     return f" ({gap})" if gap else ""

@@ -147,11 +147,15 @@ class CallFilter:
         return tuple(closest), f"nearest: {lines}" if closest else "there are no other calls"
 
     def _describe_mismatch(self, call: Entry) -> str:
+        unmet = [condition for condition in self.conditions if not condition.is_met(call)]
+        if any(condition.name in ("rpc", "service") for condition in unmet):
+            # A condition on a field reads only the selected RPCs, so it would report "not set".
+            unmet = [item for item in unmet if not item.name.startswith(("request.", "response."))]
         mismatches = [
             f"its {condition.name} is {_format_values(condition.redacted_values(call))}"
-            for condition in self.conditions
+            for condition in unmet
             # Skip the RPC, the code and the notes, which the result always shows.
-            if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)
+            if condition.name not in ("rpc", "code", "note")
         ]
         line = f"call {call.sequence}, {call.rpc} {call.code}"
         if call.timed_out:

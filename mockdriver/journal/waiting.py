@@ -8,6 +8,7 @@ from itertools import chain
 
 from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import RUNNING, Entry
+from mockdriver.journal.expectations import gap_hint
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
 from mockdriver.message_text import plural
@@ -60,9 +61,10 @@ def wait_for_calls(
         except TooFarBehind:
             continue  # start over from the calls that the journal still has
         _, description = call_filter.nearest(journal.calls(), without=matches.values())
+        gap = journal.gap(call_filter.after, call_filter.could_match)
         raise CallsNotSeen(
             f"timed out after {timeout_seconds:g} s: "
-            f"found {len(matches)} of {plural(count, 'call')}{call_filter}; "
+            f"found {len(matches)} of {plural(count, 'call')}{call_filter}{gap_hint(gap)}; "
             f"{description}"
         )
 

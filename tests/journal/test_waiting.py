@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.journal import journal
@@ -127,6 +128,21 @@ def test_wait_timeout_reports_the_match_count_and_the_closest_calls(seed: int) -
         "nearest: call 2, DeleteVolume OK"
     )
     assert race.ended_at == 2.5
+
+
+def test_wait_timeout_reports_dropped_calls_and_no_fields_of_another_rpc() -> None:
+    recorder = SmallJournal(capacity=1)
+    recorder.call(csi_pb2.ControllerPublishVolumeRequest(volume_id="v"), "ControllerPublishVolume")
+    recorder.call(csi_pb2.DeleteVolumeRequest(volume_id="v"))
+    publish = CallFilter(rpc="ControllerPublishVolume", request={"volume_id": "v"})
+    runtime = recorder.runtime
+
+    with pytest.raises(CallsNotSeen) as raised:
+        wait_for_calls(recorder.journal, publish, CallContext(runtime), runtime, timeout_seconds=0)
+
+    assert str(raised.value).endswith(
+        "(the journal dropped 1 older call; raise --journal-size); nearest: call 2, DeleteVolume OK"
+    )
 
 
 def test_wait_with_zero_timeout_checks_the_journal_once() -> None:
