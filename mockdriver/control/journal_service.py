@@ -46,8 +46,8 @@ class JournalService:
     def ListCalls(self, request: pb.ListCallsRequest, caller: CallContext) -> pb.ListCallsResponse:
         call_filter = _parse_filter(request.filter, "filter")
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
-        calls, dropped = self._journal.view()
-        matching = call_filter.matching(calls)
+        entries, dropped = self._journal.view(call_filter.after)
+        matching = call_filter.select(entries) if call_filter.conditions else entries
         messages = newest_calls(matching, limit, self._runtime)
         return pb.ListCallsResponse(
             calls=messages,
@@ -59,10 +59,10 @@ class JournalService:
         )
 
     def GetCall(self, request: pb.GetCallRequest, caller: CallContext) -> pb.Call:
-        calls = self._journal.calls()
-        for call in calls:
-            if call.sequence == request.sequence:
-                return call_to_message(call, self._runtime)
+        later = self._journal.entries(after=request.sequence - 1)
+        if later and later[0].sequence == request.sequence:
+            return call_to_message(later[0].snapshot(ended=later[0].ended), self._runtime)
+        calls = self._journal.entries()
         retained = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
         if calls and self._journal.has_dropped(calls[0].sequence):
             retained = f"some of {retained}"
@@ -74,8 +74,9 @@ class JournalService:
         self, request: pb.CountCallsRequest, caller: CallContext
     ) -> pb.CountCallsResponse:
         call_filter = _parse_filter(request.filter, "filter")
+        entries = self._journal.entries(call_filter.after)
         return pb.CountCallsResponse(
-            count=len(call_filter.matching(self._journal.calls())),
+            count=len(call_filter.select(entries) if call_filter.conditions else entries),
             incomplete=self._journal.gap(call_filter.after, call_filter.could_match),
             last_sequence=self._journal.sequence or BEFORE_FIRST_CALL,
             cleared=bool(self._journal.outside_window(call_filter.after)),
@@ -127,7 +128,8 @@ class JournalService:
 def newest_calls(calls: Sequence[Entry], limit: int, runtime: Runtime) -> list[pb.Call]:
     """Return up to `limit` of the newest calls that fit in a response, oldest first."""
     newest_first = reversed(calls[max(0, len(calls) - limit) :])
-    return _within_size_limit(newest_first, runtime)[::-1]
+    snapshots = (call.snapshot(ended=call.ended) for call in newest_first)
+    return _within_size_limit(snapshots, runtime)[::-1]
 
 
 def _within_size_limit(calls: Iterable[Entry], runtime: Runtime) -> list[pb.Call]:

@@ -150,15 +150,10 @@ def _filter_problems(
     rpc = getattr(selector, "rpc", "")
     if selector.node_id and rpc and not any(map(has_node, filter(rpc_matcher(rpc), rpcs()))):
         yield (*path, "node_id"), f"{rpc} calls have no node, so nothing can match; remove node_id"
-    if name := getattr(selector, "request", {}).get("name"):
-        requests = (
-            entry.fields("request") for entry in state.journal.entries() if "Create" in entry.rpc
-        )
-        known = [request["name"] for request in requests if request and "name" in request]
-        known += state.cloud.inspect(_csi_names)
-        if name.strip("*") and not any(map(Pattern(name).matches, known)):
-            text = unknown_name("name", name, dict.fromkeys(known))
-            yield (*path, "request", "name"), _Unknown("name", name, text)
+    name = getattr(selector, "request", {}).get("name", "")
+    if name.strip("*") and not any(map(Pattern(name).matches, _csi_names(state))):
+        text = unknown_name("name", name, dict.fromkeys(_csi_names(state)))
+        yield (*path, "request", "name"), _Unknown("name", name, text)
 
 
 def _blind_spots(
@@ -173,7 +168,15 @@ def _blind_spots(
             yield (*path, "code"), problem
 
 
-def _csi_names(store: Store) -> list[str]:
+def _csi_names(state: ServerState) -> Iterator[str]:
+    """Yield the names that were requested, newest first, and then those in the cloud."""
+    for entry in reversed(state.journal.entries()):
+        if "Create" in entry.rpc and "name" in (request := entry.fields("request") or {}):
+            yield request["name"]
+    yield from state.cloud.inspect(_names_in_cloud)
+
+
+def _names_in_cloud(store: Store) -> list[str]:
     tags = (new_volumes.NAME_TAG, snapshots.NAME_TAG, snapshots.GROUP_NAME_TAG)
     resources = chain(*_TABLES[VOLUME](store), *_TABLES[SNAPSHOT](store))
     return [item.tags[tag] for item in resources for tag in tags if tag in item.tags]
@@ -188,6 +191,16 @@ def _references(selector: Any) -> Iterator[tuple[Path, str, str]]:
         for field, name in sorted(getattr(selector, side, {}).items()):
             if name and (found := kind_of(field)):
                 yield (side, field), found, name
+
+
+def is_in_cloud(kind: str, id: str, state: ServerState) -> bool:
+    """Return whether a node, a volume or a snapshot exists or was removed."""
+
+    def search(store: Store) -> bool:
+        existing, removed = _TABLES[kind](store)
+        return id in existing or any(item.id == id for item in reversed(removed))
+
+    return state.cloud.inspect(search)
 
 
 def known_ids(kind: str, state: ServerState) -> list[str]:
@@ -211,7 +224,7 @@ def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[
         return None
     if kind == "fault":
         known = state.faults.names()
-    elif kind != GROUP and state.cloud.inspect(lambda store: name in _TABLES[kind](store)[0]):
+    elif kind != GROUP and is_in_cloud(kind, name, state):
         return None
     else:
         known = known_ids(kind, state)

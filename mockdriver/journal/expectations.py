@@ -34,12 +34,14 @@ def check_count(
     An upper bound fails if the journal lacks calls that might have matched, because the true count
     is unknown.
     """
-    calls, gap = journal.calls(), journal.gap(call_filter.after, call_filter.could_match)
-    matching = call_filter.matching(calls)
+    entries = journal.entries(call_filter.after)
+    gap = journal.gap(call_filter.after, call_filter.could_match)
+    matching = call_filter.select(entries)
     count = len(matching)
     problem = f"expected {_describe_bounds(at_least, at_most)}{call_filter}, found {count}"
     if count < at_least:
         problem += gap_hint(gap)
+        calls = (entry.snapshot(ended=entry.ended) for entry in entries)
         nearest, description = call_filter.nearest(calls, without=matching)
     elif at_most is None or (count <= at_most and not gap):
         return Verdict(True, count)
@@ -65,8 +67,8 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
 
     Only calls that match `within` are considered. Other calls may come between the steps.
     """
-    all_calls, gap = journal.calls(), journal.gap(within.after, within.could_match)
-    calls = within.matching(all_calls)
+    calls = within.select(journal.entries(within.after))
+    gap = journal.gap(within.after, within.could_match)
     start = 0
     for matched, step in enumerate(steps):
         later = (index for index in range(start, len(calls)) if step.matches(calls[index]))

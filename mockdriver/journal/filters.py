@@ -95,6 +95,14 @@ class CallFilter:
     def matching(self, calls: Iterable[Entry]) -> list[Entry]:
         return [call for call in calls if self.matches(call)]
 
+    def select(self, entries: list[Entry]) -> list[Entry]:
+        """Return snapshots of the live entries that match, and copy none of another RPC."""
+        for condition in self.conditions:
+            if condition.name == "rpc":
+                rpcs = set(filter(condition.matches, {entry.rpc for entry in entries}))
+                entries = [entry for entry in entries if entry.rpc in rpcs]
+        return self.matching(entry.snapshot(ended=entry.ended) for entry in entries)
+
     def could_match(self, dropped: DroppedKind) -> bool:
         """Return whether a dropped call could have met the conditions, apart from `after`."""
         known: dict[str, list[Any]] = {"rpc": [dropped.rpc], "service": [dropped.service]}

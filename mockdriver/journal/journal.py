@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import islice
+from operator import attrgetter
 
 from google.protobuf.message import Message
 
@@ -238,21 +241,21 @@ class Journal:
             tallies = list(self._summary.tallies.values())
         return [item for item in tallies if isinstance(item.rule, OptionalCheck)]
 
-    def entries(self) -> list[Entry]:
-        """Return the live entries, oldest first. The entry of a call in flight can still change."""
-        with self._lock:
-            return self._retained()
+    def entries(self, after: int = 0) -> list[Entry]:
+        """Return the live entries after a sequence number, oldest first.
 
-    def calls(self) -> list[Entry]:
-        """Return snapshots of the entries, oldest first."""
-        return self.view()[0]
+        The entry of a call in flight can still change.
+        """
+        return self.view(after)[0]
 
-    def view(self) -> tuple[list[Entry], int]:
-        """Return snapshots of the entries, and the number of calls dropped since `clear`."""
+    def calls(self, after: int = 0) -> list[Entry]:
+        """Return snapshots of the entries after a sequence number, oldest first."""
+        return [entry.snapshot(ended=entry.ended) for entry in self.entries(after)]
+
+    def view(self, after: int = 0) -> tuple[list[Entry], int]:
+        """Return the result of `entries`, and the number of calls dropped since `clear`."""
         with self._lock:
-            entries = self._retained()
-            dropped = self._older.dropped
-        return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
+            return self._retained(after), self._older.dropped
 
     def outside_window(self, after: int) -> str:
         """Return why the journal cannot report the calls since sequence number `after`, or "".
@@ -324,17 +327,20 @@ class Journal:
 
     @contextmanager
     def subscribe(
-        self, caller: CallContext, *, from_start: bool = True
+        self, caller: CallContext, *, from_start: bool = True, after: int = 0
     ) -> Iterator[tuple[Iterator[Entry], Callable[[], tuple[list[Entry], int]]]]:
         """Wake `caller` whenever a call arrives or ends, for the duration of the block.
 
         Yields the existing calls (none unless `from_start`) and a function that polls for events.
+        Existing calls up to the sequence number `after` are omitted.
+
         An event is a snapshot of a call, taken when the call arrives or ends. The function returns
         the new events, and the number of events lost because the buffer overflowed. No event is
         delivered twice.
         """
         with self._lock:
-            existing = [(entry, entry.ended) for entry in self._retained()] if from_start else []
+            entries = self._retained(after) if from_start else []
+            existing = [(entry, entry.ended) for entry in entries]
             self._subscribers = (*self._subscribers, caller)
             cursor = self._event_count
 
@@ -364,9 +370,13 @@ class Journal:
             self._events.popleft()
         return self._subscribers
 
-    def _retained(self) -> list[Entry]:
-        """Return all entries, oldest first. The lock must be held."""
-        return [*self._older, *self._ring]
+    def _retained(self, after: int = 0) -> list[Entry]:
+        """Return the entries after a sequence number, oldest first. The lock must be held."""
+        if self._ring and after >= self._ring[0].sequence:
+            entries = [*islice(reversed(self._ring), max(0, self.sequence - after))][::-1]
+        else:
+            entries = [*self._older, *self._ring]
+        return entries[bisect_right(entries, after, key=attrgetter("sequence")) :]
 
     def _evict_oldest(self) -> None:
         """Move calls out of the ring until it meets its limits, in amortized constant time."""

@@ -51,7 +51,8 @@ def wait_for_calls(
     while True:
         matches: dict[int, Entry] = {}
         try:
-            for call in chain.from_iterable(_follow(journal, caller, runtime, until_seconds)):
+            batches = _follow(journal, caller, runtime, until_seconds, after=call_filter.after)
+            for call in chain.from_iterable(batches):
                 if (call.ended or include_running) and call_filter.matches(call):
                     matches[call.sequence] = call
                     if len(matches) == count:
@@ -60,7 +61,9 @@ def wait_for_calls(
                     matches.pop(call.sequence, None)
         except TooFarBehind:
             continue  # start over from the calls that the journal still has
-        _, description = call_filter.nearest(journal.calls(), without=matches.values())
+        _, description = call_filter.nearest(
+            journal.calls(call_filter.after), without=matches.values()
+        )
         gap = journal.gap(call_filter.after, call_filter.could_match)
         raise CallsNotSeen(
             f"timed out after {timeout_seconds:g} s: "
@@ -84,7 +87,9 @@ def watch_calls(
     once it lags by more than `journal.MAX_BUFFERED_EVENTS` events. It raises CallerGone on
     cancellation.
     """
-    batches = _follow(journal, caller, runtime, None, from_start=from_start)
+    batches = _follow(
+        journal, caller, runtime, None, after=call_filter.after, from_start=from_start
+    )
     existing = next(batches)  # subscribes now, so that no later event is missed
     calls = chain(existing, chain.from_iterable(batches))
     return (call for call in calls if call_filter.matches(call))
@@ -96,10 +101,11 @@ def _follow(
     runtime: Runtime,
     until_seconds: float | None,
     *,
+    after: int,
     from_start: bool = True,
 ) -> Iterator[Iterable[Entry]]:
     """Yield the existing calls, then batches of new events until `until_seconds`."""
-    with journal.subscribe(caller, from_start=from_start) as (existing, take):
+    with journal.subscribe(caller, from_start=from_start, after=after) as (existing, take):
         last = journal.sequence
         yield existing
         while True:

@@ -123,6 +123,9 @@ class RingMachine(RuleBasedStateMachine):
     @invariant()
     def journal_retains_the_newest_calls_that_fit(self) -> None:
         entries, dropped = self.recorder.journal.view()
+        for after in range(-1, self.recorder.journal.sequence + 2):
+            later = [entry for entry in entries if entry.sequence > after]
+            assert self.recorder.journal.entries(after) == later
         assert [entry.sequence for entry in entries] == [
             call.entry.sequence for call in self.retained
         ]
