@@ -162,7 +162,7 @@ class Store:
         )
 
         self.snapshots_tagged = Groups[DiskSnapshot](lambda item: item.tags.items())
-        self._snapshots_mentioning = Groups[DiskSnapshot](
+        self.snapshots_mentioning = Groups[DiskSnapshot](
             lambda item: {item.disk, *item.tags.values()}
         )
         self._pending_snapshots = Groups[DiskSnapshot](
@@ -175,7 +175,7 @@ class Store:
             DiskSnapshotNotFound,
             undo,
             self.snapshots_tagged,
-            self._snapshots_mentioning,
+            self.snapshots_mentioning,
             self.removed_snapshots,
             self._pending_snapshots,
             self._due,
@@ -401,7 +401,7 @@ class Store:
     def _is_mentioned(self, id: str) -> bool:
         """Return whether a resource names `id` as its source or group, as in a loaded export."""
         return bool(
-            self._snapshots_mentioning.size(id)
+            self.snapshots_mentioning.size(id)
             or self.disks_tagged.size((SOURCE_SNAPSHOT_TAG, id))
             or self.disks_tagged.size((SOURCE_VOLUME_TAG, id))
         )

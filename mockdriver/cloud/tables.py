@@ -146,12 +146,16 @@ class Table(Generic[_Key, _Record]):
 
     def __iter__(self) -> Iterator[_Record]:
         """Yield all records, oldest first."""
-        return iter([record for _, record in self.items()])
+        return iter([*map(self._records.__getitem__, sorted(self._records))])
 
     def items(self) -> list[tuple[int, _Record]]:
         """Return all (position, record) pairs, oldest first."""
         # Positions are unique, so sorting never compares two records.
         return sorted(self._records.items())
+
+    def by_position(self) -> Mapping[int, _Record]:
+        """Return the records in no particular order, without copying them."""
+        return self._records
 
     def __getitem__(self, key: _Key) -> _Record:
         position = self._positions.get(key)

@@ -29,7 +29,7 @@ from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import message, required, to_dict
-from mockdriver.control.paging import build_page
+from mockdriver.control.paging import build_page, candidates
 from mockdriver.control.updates import (
     InterfaceCount,
     apply_changes,
@@ -87,22 +87,6 @@ def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
     """
     name = response_type.DESCRIPTOR.fields[0].name
 
-    def candidates(store: Store, request: Any) -> tuple[list[tuple[int, Any]], int]:
-        """Return the (position, record) pairs to filter, and the table's last position.
-
-        A position is a record's number in insertion order, and serves as a page token. Raises a
-        not-found error if the request filters by an instance or a disk that does not exist.
-        """
-        table = getattr(store, name)
-        if disk := getattr(request, "disk", ""):
-            store.disks[disk]  # raises if the disk does not exist
-        if instance := getattr(request, "instance", ""):
-            store.instances[instance]
-            if name == "disks":
-                ids = [item.disk for item in store.attachments_on(instance)]
-                return sorted([(table.position(id), table[id]) for id in ids]), table.last_position
-        return table.items(), table.last_position
-
     def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
         cloud = self._state.cloud
 
@@ -113,7 +97,9 @@ def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
 
             return cloud.inspect(convert)
 
-        records, last_position = cloud.inspect(lambda store: candidates(store, request))
+        records, last_position = cloud.inspect(
+            lambda store: (candidates(store, name, request), getattr(store, name).last_position)
+        )
         return build_page(response_type, request, records, last_position, message_at, page_size)
 
     return rpc
