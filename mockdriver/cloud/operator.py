@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -231,10 +230,10 @@ class Operator:
             slots, used = store.type_of(instance).slots, store.slot_users(instance)
             if slots is None or slots - used > MAX_SLOTS_TO_FILL:
                 raise TooManyFreeSlots(id, MAX_SLOTS_TO_FILL)
-            names = (f"vol-filler-{n}" for n in itertools.count(1))
-            unused = (name for name in names if name not in store.disks)
-            disks = [next(unused) for _ in range(slots - used)]
-            for disk in disks:
+            disks = []
+            for _ in range(slots - used):
+                disk = store.next_filler_id()
+                disks.append(disk)
                 # The disks have no type, so that the limit of a disk type cannot leave slots free.
                 store.disks.add(Disk(disk, instance.zone, size_gib=1))
                 attaching.attach(store, disk, id)

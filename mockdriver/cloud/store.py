@@ -10,6 +10,7 @@ that has been removed.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from heapq import heappop, heappush
@@ -55,6 +56,9 @@ from mockdriver.cloud.tables import Groups, Sums, Table, Undo
 from mockdriver.cloud.transitions import Pending
 
 _Value = TypeVar("_Value")
+
+_FILLER_PREFIX = "vol-filler-"
+_FILLER_ID = re.compile(_FILLER_PREFIX + "([1-9][0-9]{0,17})")
 
 Transitioning = Attachment | DiskSnapshot
 """A resource that can have a transition in progress."""
@@ -127,6 +131,7 @@ class Store:
         self._disk_totals = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
         self.removed_disks = Removed[Disk]()
+        self._fillers = _Fillers()
         self.disks = Table[str, Disk](
             Disk,
             attrgetter("id"),
@@ -136,6 +141,7 @@ class Store:
             self.disks_tagged,
             _TypeChanges(self._attached_types, self.attachments_of),
             self.removed_disks,
+            self._fillers,
         )
 
         self.attachments_on = Groups[Attachment](lambda item: (item.instance,))
@@ -406,6 +412,12 @@ class Store:
             or self.disks_tagged.size((SOURCE_VOLUME_TAG, id))
         )
 
+    def next_filler_id(self) -> str:
+        """Return the unused id `vol-filler-<n>` with the lowest number."""
+        while (id := f"{_FILLER_PREFIX}{self._fillers.first_unused}") in self.disks:
+            self._fillers.first_unused += 1
+        return id
+
     def change_disk(self, disk: Disk) -> None:
         self.disks.put(disk)
         for attachment in self.attachments_of(disk.id):
@@ -523,6 +535,20 @@ class _TypeChanges:
 
     def copy_from(self, other: object) -> None:
         """Do nothing, because the totals are copied with the attachments."""
+
+
+class _Fillers:
+    """An index of disks. Every number below `first_unused` belongs to an existing filler disk."""
+
+    def __init__(self) -> None:
+        self.first_unused = 1
+
+    def replace(self, position: int, previous: Disk | None, record: Disk | None) -> None:
+        if record is None and previous is not None and (match := _FILLER_ID.fullmatch(previous.id)):
+            self.first_unused = min(self.first_unused, int(match[1]))
+
+    def copy_from(self, other: _Fillers) -> None:
+        self.first_unused = other.first_unused
 
 
 class _Quotas(dict[str, Quota]):

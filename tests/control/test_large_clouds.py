@@ -1,0 +1,57 @@
+"""The work of a control call follows its result, not the size of the cloud or of the journal.
+
+These tests count executed lines, which does not depend on the machine's speed.
+"""
+
+import sys
+
+from tests.control.small_server import SmallServer
+
+SMALL, LARGE = 3, 200
+
+
+def fleet(nodes):
+    instances = [{"count": nodes, "id": "i-{n}", "type": "t", "published": 1}]
+    cloud = {"instance_types": {"t": {"slots": 3}}, "instances": instances}
+    return SmallServer(str({"scenario": "fleet", "cloud": cloud}))
+
+
+def executed_lines(server, rpc, **fields):
+    lines = 0
+
+    def trace(frame, event, argument):
+        nonlocal lines
+        lines += event == "line" and frame.f_globals.get("__name__", "").startswith("mockdriver.")
+        return trace
+
+    previous = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        server.call(rpc, **fields)
+    finally:
+        sys.settrace(previous)
+    return lines
+
+
+def fill(server, node):
+    return server.call("Cloud.FillInstance", id=f"i-{node}").disks
+
+
+def test_fill_does_not_search_the_earlier_disks():
+    server = fleet(20)
+
+    lines = [executed_lines(server, "Cloud.FillInstance", id=f"i-{n}") for n in range(1, 21)]
+
+    assert lines[-1] <= lines[1]
+
+
+def test_fill_uses_the_lowest_unused_numbers():
+    server = fleet(SMALL)
+    server.call("Cloud.AddDisk", id="vol-filler-2")
+    assert fill(server, 1) == ["vol-filler-1", "vol-filler-3"]
+
+    server.call("Cloud.RemoveDisk", id="vol-filler-2")
+    assert fill(server, 2) == ["vol-filler-2", "vol-filler-4"]
+
+    server.call("State.Reset")
+    assert fill(server, 3) == ["vol-filler-1", "vol-filler-2"]
