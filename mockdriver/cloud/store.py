@@ -13,9 +13,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from heapq import heappop, heappush
 from operator import attrgetter
 from typing import Any, TypeVar
+from weakref import proxy
 
 from mockdriver.cloud import slots
 from mockdriver.cloud.consistency import ExpiringLog, History
@@ -71,6 +73,9 @@ class Store:
         self.now_seconds = 0.0
         self.last_id = 0
         """The serial number of the most recently allocated id."""
+        # If the tables' callbacks referred to `self`, a replaced store would stay in memory until
+        # the next full garbage collection. A table must therefore not outlive its store.
+        weak_self: Store = proxy(self)
         undo: list[Undo] = []
         self._undo = undo
         self._descriptions = _Cache[InstanceDescription](_instance_of)
@@ -84,7 +89,7 @@ class Store:
         self.zones = Table[str, Zone](
             Zone,
             attrgetter("name"),
-            lambda name: ZoneNotFound(name, [zone.name for zone in self.zones]),
+            lambda name: ZoneNotFound(name, [zone.name for zone in weak_self.zones]),
             undo,
         )
         self.instance_types = Table[str, InstanceType](
@@ -93,8 +98,9 @@ class Store:
 
         self.disk_types = Table[str, DiskType](DiskType, attrgetter("name"), DiskTypeNotFound, undo)
 
-        self._past_interfaces = History[NetworkInterface](self._now_and_lag_seconds)
-        self._past_attachments = History[Attachment](self._now_and_lag_seconds)
+        now_and_lag_seconds = partial(Store._now_and_lag_seconds, weak_self)
+        self._past_interfaces = History[NetworkInterface](now_and_lag_seconds)
+        self._past_attachments = History[Attachment](now_and_lag_seconds)
         self.new_instances = ExpiringLog[None]()
         """The new instances that `new_instance_lag` still hides from the API."""
         self.recent_writes: Any = None
@@ -127,7 +133,7 @@ class Store:
         )
 
         self.attachments_of = Groups[Attachment](lambda item: (item.disk,))
-        self._attached_types = Sums[Attachment](self._attachment_sums)
+        self._attached_types = Sums[Attachment](partial(Store._attachment_sums, weak_self))
         self._disk_totals = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
         self.removed_disks = Removed[Disk]()
@@ -154,7 +160,7 @@ class Store:
         self.attachments = Table[tuple[str, str], Attachment](
             Attachment,
             attrgetter("disk", "instance"),
-            self._not_attached,
+            partial(Store._not_attached, weak_self),
             undo,
             self.attachments_on,
             self.attachments_of,

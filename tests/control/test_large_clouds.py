@@ -4,7 +4,9 @@ These tests count executed lines, which does not depend on the machine's speed.
 """
 
 import sys
+import weakref
 
+from mockdriver.scenario.garbage import collector_paused
 from tests.control.small_server import SmallServer
 
 SMALL, LARGE = 3, 200
@@ -55,3 +57,15 @@ def test_fill_uses_the_lowest_unused_numbers():
 
     server.call("State.Reset")
     assert fill(server, 3) == ["vol-filler-1", "vol-filler-2"]
+
+
+def test_reset_frees_the_replaced_cloud_without_a_garbage_collection():
+    server = fleet(SMALL)
+    fill(server, 1)
+    disks = weakref.ref(server.cloud.core.store.disks)
+
+    with collector_paused():
+        server.call("State.Reset")
+        fill(server, 1)
+
+        assert disks() is None
