@@ -8,12 +8,14 @@ from contextlib import suppress
 import pytest
 from click.testing import CliRunner
 
+from csi_spec import csi_pb2
 from mockdriver.cli.ctl import ctl
 from mockdriver.client import ControlError, CsiError
 from mockdriver.client.timeline import relevant_timelines
 from mockdriver.control.diagnostics import changes
 from mockdriver.control.services import DESCRIPTORS
 from tests.control.small_server import SmallServer
+from tests.driver.small_driver import Aborted
 from tests.requests import create, publish
 from tests.waiting import wait_until
 
@@ -303,3 +305,41 @@ def test_preset_hides_a_rule_only_where_verify_tolerates_it(mockdriver):
 def test_unknown_preset_is_rejected(mockdriver):
     with pytest.raises(ControlError, match=r"preset.*kubernets.*kubernetes"):
         mockdriver.control.diagnostics.ListProblems(preset="kubernets")
+
+
+def test_calls_before_the_mark_identify_a_volume_that_the_cloud_has_lost():
+    server = SmallServer(SCENARIO)
+    volume = server.csi(create("pvc")).volume.volume_id
+    request = csi_pb2.CreateSnapshotRequest(name="s", source_volume_id=volume)
+    snapshot = server.csi(request).snapshot.snapshot_id
+    server.call("State.Reset", parts=["cloud"])
+    server.csi(csi_pb2.DeleteSnapshotRequest(snapshot_id=snapshot))
+
+    timeline = server.call("Diagnostics.GetTimeline", volume_id="pvc", after=2)
+
+    assert (timeline.title, timeline.warnings) == (f"volume {volume} (pvc)", [])
+    assert rpcs(timeline) == ["Reset", "DeleteSnapshot"]
+
+
+def test_failed_create_after_the_mark_belongs_to_the_volume_that_had_its_name():
+    server = SmallServer(SCENARIO)
+    first = server.csi(create("pvc")).volume.volume_id
+    with pytest.raises(Aborted):
+        server.csi(csi_pb2.CreateVolumeRequest(name="pvc"))
+    server.csi(csi_pb2.DeleteVolumeRequest(volume_id=first))
+    server.csi(create("pvc"))
+
+    timeline = server.call("Diagnostics.GetTimeline", volume_id=first, after=1)
+
+    assert [event.call.sequence for event in timeline.events] == [2, 3]
+
+
+def test_deleted_volume_keeps_its_name_if_another_disk_takes_its_id():
+    server = SmallServer(SCENARIO)
+    volume = server.csi(create("pvc")).volume.volume_id
+    server.csi(csi_pb2.DeleteVolumeRequest(volume_id=volume))
+    server.call("Cloud.AddDisk", id=volume)
+
+    timeline = server.call("Diagnostics.GetTimeline", volume_id=volume, after=1)
+
+    assert timeline.title == f"volume {volume} (pvc)"

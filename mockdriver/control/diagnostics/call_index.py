@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
-from collections.abc import Iterable
-from itertools import filterfalse
+from collections.abc import Collection, Iterable
+from functools import cache
 from operator import attrgetter
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from mockdriver.cloud import Disk
+from google.protobuf.descriptor import Descriptor
+
+from mockdriver.cloud import Disk, DiskSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.changes import Change
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
-from mockdriver.journal.older_calls import DroppedKind
-from mockdriver.journal.polling import LOOKUP_RPCS, POLLING_RPCS, is_uneventful
+from mockdriver.journal.polling import LOOKUP_RPCS, POLLING_RPCS
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.id_fields import GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
 
@@ -28,6 +30,10 @@ _PATHS = {
 }
 _VOLUME_FIELDS = [path for path, kind in _PATHS.items() if kind == VOLUME]
 _SNAPSHOT_FIELDS = [path for path, kind in _PATHS.items() if kind in (SNAPSHOT, GROUP)]
+
+_CREATING_RPCS = frozenset({"CreateVolume", "CreateSnapshot", "CreateVolumeGroupSnapshot"})
+_HISTORY_RPCS = _CREATING_RPCS | {"DeleteVolume"}
+"""The RPCs that show which volume a name or a snapshot belongs to."""
 
 HIDDEN_RPCS = POLLING_RPCS - LOOKUP_RPCS
 """The RPCs that timelines hide by default. Lookups stay, because they report a node's limit."""
@@ -68,18 +74,27 @@ class IndexedCall(NamedTuple):
 
     @property
     def failed(self) -> bool:
-        return self.entry.timed_out or self.entry.code not in ("OK", RUNNING)
+        return has_failed(self.entry)
 
     @property
     def is_routine_polling(self) -> bool:
-        """Whether this is a polling call without an error, fault, violation or warning."""
-        entry = self.entry
-        if self.failed or entry.faults or entry.notes or entry.warnings:
-            return False
-        return entry.rpc in HIDDEN_RPCS
+        return is_routine_polling(self.entry)
+
+
+def has_failed(entry: Entry) -> bool:
+    return entry.timed_out or entry.code not in ("OK", RUNNING)
+
+
+def is_routine_polling(entry: Entry) -> bool:
+    """Return whether this is a polling call without an error, fault, violation or warning."""
+    return entry.rpc in HIDDEN_RPCS and not (
+        has_failed(entry) or entry.faults or entry.notes or entry.warnings
+    )
 
 
 class CallIndex(NamedTuple):
+    """Some calls, and what is known about the volumes and snapshots that they refer to."""
+
     calls: list[IndexedCall]
     names: dict[str, str]
     """The name that each volume had in its CreateVolume request, by volume ID."""
@@ -87,6 +102,13 @@ class CallIndex(NamedTuple):
     """Source volumes by snapshot ID."""
     disks: dict[str, Disk]
     """The existing and the removed disks, by ID."""
+
+    def ids_of(self, volume: str) -> list[str]:
+        """Return the volumes that an ID, a CSI name or a snapshot ID stands for."""
+        if volume in self.names:
+            return [volume]
+        named = [id for id, name in self.names.items() if name == volume]
+        return named or self.sources.get(volume) or [volume]
 
     def since(self, after: int) -> CallIndex:
         """Return the index of the calls after the one with this sequence number."""
@@ -100,33 +122,79 @@ class Indexer:
         self._state = state
         self._cache: WeakKeyDictionary[Entry, References] = WeakKeyDictionary()
 
-    def index(self, changes: Iterable[Change] = ()) -> CallIndex:
-        entries = self._state.journal.entries()
-        calls = [IndexedCall(entry, self._references(entry), []) for entry in entries]
-        disks, sources = self._state.cloud.inspect(_disks_and_sources)
+    def index(
+        self, entries: Iterable[Entry], changes: Collection[Change] = (), volume: str = ""
+    ) -> CallIndex:
+        """Index these calls. The result also covers the volumes of `changes`, and `volume`."""
+        calls = selected = self.calls(entries)
+        keys = {volume, *(item.name for _, item, _ in calls)}
+        keys.update(id for _, item, _ in calls for id in item.volumes + item.snapshots)
+        changed = {change.volume for change in changes}
+        disks, sources = self._state.cloud.inspect(lambda store: _look_up(keys | changed, store))
         names = {id: disk.tags[NAME_TAG] for id, disk in disks.items() if NAME_TAG in disk.tags}
         sources |= {change.snapshot: [change.volume] for change in changes if change.snapshot}
+        # Only other calls can identify a failed CreateVolume, or a resource that the cloud lacks.
+        has_failed_creation = any(item.name and not item.created for _, item, _ in calls)
+        if has_failed_creation or keys.difference([""], disks, names.values(), sources):
+            calls = self._with_history(selected)
         _assign_creations(calls, {name: id for id, name in names.items()})
         for _, references, volumes in calls:
             if references.created:
                 names[references.created] = references.name
-            for snapshot, volume in references.sources:
-                if volume not in sources.setdefault(snapshot, []):
-                    sources[snapshot].append(volume)
+            for snapshot, source in references.sources:
+                if source not in sources.setdefault(snapshot, []):
+                    sources[snapshot].append(source)
             volumes.extend(references.volumes)
             for snapshot in references.snapshots:
                 volumes.extend(sources.get(snapshot, ()))
-        return CallIndex(calls, names, sources, disks)
+        return CallIndex(selected, names, sources, disks)
 
-    def eventful_calls(self) -> list[IndexedCall]:
-        """Return the calls that could have a problem, without their volumes.
+    def calls(self, entries: Iterable[Entry]) -> list[IndexedCall]:
+        """Return the calls without their volumes, which is much faster than `index`."""
+        return [IndexedCall(entry, self.references(entry), []) for entry in entries]
 
-        This is much faster than `index`, which reads every disk and decodes every call.
-        """
-        entries = filterfalse(is_uneventful, self._state.journal.entries())
-        return [IndexedCall(entry, self._references(entry), []) for entry in entries]
+    def leads_to_volume(self, name: str) -> bool:
+        """Return whether the cloud has, or had, a volume with this CSI name or snapshot ID."""
+        disks, sources = self._state.cloud.inspect(lambda store: _look_up({name}, store))
+        return name in sources or any(disk.tags.get(NAME_TAG) == name for disk in disks.values())
 
-    def _references(self, entry: Entry) -> References:
+    def about_volume(self, entries: list[Entry], changes: list[Change], volume: str) -> list[Entry]:
+        """Return the calls that could belong to a volume's timeline, without decoding the rest."""
+        text = volume.encode()
+        creations = [
+            entry
+            for entry in entries
+            if entry.rpc in _CREATING_RPCS
+            and ("Snapshot" in entry.rpc or text in entry.request_bytes + entry.response_bytes)
+        ]
+        index = self.index(creations, changes, volume)
+        ids = {volume, *index.ids_of(volume)}
+        words = ids | {index.names.get(id, id) for id in ids}
+        words.update(id for id, sources in index.sources.items() if not ids.isdisjoint(sources))
+        has_word = re.compile("|".join(map(re.escape, words)).encode()).search
+        return [entry for entry in entries if has_word(entry.request_bytes)]
+
+    def about_node(self, entries: list[Entry], node: str) -> list[Entry]:
+        """Return the calls that could belong to a node's timeline, without decoding the rest."""
+        text = node.encode()
+        return [
+            entry
+            for entry in entries
+            if text in entry.request_bytes
+            or entry.node_id == node
+            or (entry.rpc == "ControllerUnpublishVolume" and not self.references(entry).node)
+        ]
+
+    def _with_history(self, calls: list[IndexedCall]) -> list[IndexedCall]:
+        present = {call.entry.sequence for call in calls}
+        history = self.calls(
+            entry
+            for entry in self._state.journal.entries()
+            if entry.rpc in _HISTORY_RPCS and entry.sequence not in present
+        )
+        return sorted([*history, *calls], key=attrgetter("entry.sequence"))
+
+    def references(self, entry: Entry) -> References:
         references = self._cache.get(entry)
         if references is None:
             ended = entry.ended
@@ -136,25 +204,49 @@ class Indexer:
         return references
 
 
-def can_name_volume(kind: DroppedKind) -> bool:
-    """Return whether the request of a dropped call has a field for a volume or a snapshot."""
-    fields = kind.request_type.DESCRIPTOR.fields_by_name
+@cache
+def can_name_volume(request: Descriptor) -> bool:
+    """Return whether a request has a field for a volume or a snapshot."""
+    fields = request.fields_by_name
     return any(path.partition(".")[0] in fields for path in (*_VOLUME_FIELDS, *_SNAPSHOT_FIELDS))
 
 
-def _disks_and_sources(store: Store) -> tuple[dict[str, Disk], dict[str, list[str]]]:
-    """Return the disks and snapshot sources that the cloud has, or had before a deletion.
+def _look_up(keys: set[str], store: Store) -> tuple[dict[str, Disk], dict[str, list[str]]]:
+    """Return the disks and snapshot sources that these IDs and CSI names lead to, even if removed.
 
     The journal alone is not enough: it can be cleared, and a call can create a resource without
     returning its ID.
     """
-    disks = {disk.id: disk for disk in (*store.removed_disks, *store.disks)}
+    keys = keys | {snapshot.disk for snapshot in _snapshots(keys, store)}
+    found = [
+        disk for disk in store.removed_disks if disk.id in keys or disk.tags.get(NAME_TAG) in keys
+    ]
+    found += filter(None, map(store.disks.get, keys))
+    found += (disk for key in keys for disk in store.disks_tagged((NAME_TAG, key)))
+    disks = {disk.id: disk for disk in found}
+    # A deleted volume keeps its name, even if an out-of-band disk has taken its ID.
+    disks |= {disk.id: disk for disk in found if NAME_TAG in disk.tags}
     sources: dict[str, list[str]] = {}
-    for snapshot in (*store.removed_snapshots, *store.snapshots):
+    for snapshot in _snapshots(keys.union(disks), store):
         sources[snapshot.id] = [snapshot.disk]
         if group := snapshot.tags.get(GROUP_TAG):
             sources.setdefault(group, []).append(snapshot.disk)
     return disks, sources
+
+
+def _snapshots(ids: set[str], store: Store) -> list[DiskSnapshot]:
+    """Return the removed and the existing snapshots whose own ID, disk or group is in `ids`."""
+    removed = [
+        snapshot
+        for snapshot in store.removed_snapshots
+        if not ids.isdisjoint((snapshot.id, snapshot.disk, snapshot.tags.get(GROUP_TAG)))
+    ]
+    existing: dict[int, DiskSnapshot] = {}
+    for id in ids if store.snapshots else ():
+        existing.update(store.snapshots_mentioning.by_position(id))
+        if id in store.snapshots:
+            existing[store.snapshots.position(id)] = store.snapshots[id]
+    return removed + [existing[position] for position in sorted(existing)]
 
 
 def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) -> None:

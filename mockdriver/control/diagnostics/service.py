@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
+from itertools import filterfalse
 from typing import Annotated
 
 from pydantic import Field
 
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import InstanceNotFound
+from mockdriver.cloud.store import Store
 from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.diagnostics.call_index import (
     HIDDEN_RPCS,
@@ -19,6 +21,8 @@ from mockdriver.control.diagnostics.call_index import (
     IndexedCall,
     Indexer,
     can_name_volume,
+    has_failed,
+    is_routine_polling,
 )
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
@@ -34,18 +38,21 @@ from mockdriver.control.diagnostics.shown_names import (
 from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.diagnostics.volumes import search_volumes
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
-from mockdriver.control.name_warnings import known_ids
+from mockdriver.control.name_warnings import is_in_cloud, known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
 from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.driver.new_volumes import NAME_TAG
+from mockdriver.journal import Entry
 from mockdriver.journal.older_calls import DroppedKind
+from mockdriver.journal.polling import is_uneventful
 from mockdriver.message_text import quoted
 from mockdriver.runtime.utc import timestamp
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Count
-from mockdriver.validation.id_fields import NODE, VOLUME
+from mockdriver.validation.id_fields import GROUP, NODE, SNAPSHOT, VOLUME
 from mockdriver.validation.models import validate
 
 DEFAULT_PAGE_SIZE = 100
@@ -55,12 +62,12 @@ _MAX_LIST_BYTES = MAX_RESPONSE_BYTES - 64 * 1024
 
 _PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
 
-_ONLY: Mapping[str, Callable[[IndexedCall], object]] = {
-    "errors": lambda call: call.failed,
-    "running": lambda call: not call.entry.ended,
-    "violations": lambda call: call.entry.notes,
-    "warnings": lambda call: call.entry.warnings,
-    "faults": lambda call: call.entry.faults,
+_ONLY: Mapping[str, Callable[[Entry], object]] = {
+    "errors": has_failed,
+    "running": lambda call: not call.ended,
+    "violations": lambda call: call.notes,
+    "warnings": lambda call: call.warnings,
+    "faults": lambda call: call.faults,
 }
 
 
@@ -77,10 +84,18 @@ class DiagnosticsService:
         after = max(0, mark)
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
-        index = self._index(Preset(request.preset), changes)
-        volume, volume_warning = self._resolve(VOLUME, request.volume_id, index, changes)
-        node, node_warning = self._resolve(NODE, request.node_id, index, changes)
-        selection = Selection(index.since(after), volume, node, self._type_of)
+        volume, volume_warning = self._resolve(VOLUME, request.volume_id, changes)
+        node, node_warning = self._resolve(NODE, request.node_id, changes)
+        entries = self._journal.entries(after)
+        known_volume = "" if volume_warning else volume
+        if volume_warning:
+            entries = []
+        elif volume:
+            entries = self._indexer.about_volume(entries, changes, volume)
+        elif node:
+            entries = self._indexer.about_node(entries, node)
+        index = self._indexer.index(Preset(request.preset).apply(entries), changes, known_volume)
+        selection = Selection(index, volume, node, self._type_of)
         events = selection.events(changes)
         shown = [
             event
@@ -102,7 +117,10 @@ class DiagnosticsService:
     ) -> pb.ChooseTimelinesResponse:
         after = max(0, validate(Mark, request.after, "after"))
         changes, _ = self._changes.view(after)
-        index = self._indexer.index(changes)
+        # The failure message can name a snapshot that was created before the mark.
+        entries = self._journal.entries()
+        entries = [entry for entry in entries if entry.sequence > after or "Snapshot" in entry.rpc]
+        index = self._indexer.index(entries, changes)
         events = Selection(index.since(after), "", "", self._type_of).events(changes)
         shown = (item for item in events if isinstance(item, Change) or not item.is_routine_polling)
         volumes, nodes = choose_timelines(shown, index, request.failure)
@@ -112,7 +130,7 @@ class DiagnosticsService:
         self, request: pb.ListProblemsRequest, caller: CallContext
     ) -> pb.ListProblemsResponse:
         preset = Preset(request.preset)
-        index = self._index(preset)
+        index = self._indexer.index(preset.apply(self._eventful_calls()))
         tallies = [tally for tally in self._journal.violations()[0] if not preset.tolerates(tally)]
         groups = group_problems(index.calls, tallies)
         for group in groups:
@@ -127,10 +145,16 @@ class DiagnosticsService:
         if request.only and request.only not in _ONLY:
             raise InvalidInput(("only",), unknown_name_error("selection", request.only, _ONLY))
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
-        index = self._index(Preset(request.preset))
-        entries = [call.entry for call in _search(index, request)]
-        newest = [entry.snapshot(ended=entry.ended) for entry in entries[-limit:]]
-        calls = newest_calls(newest, limit, self._runtime)
+        entries = _search(Preset(request.preset).apply(self._journal.entries()), request)
+        if request.node_id:
+            finds = Search(request.node_id).finds
+            entries = [entry for entry in entries if finds(self._indexer.references(entry).node)]
+        if request.volume_id:
+            index = self._indexer.index(
+                item for item in entries if can_name_volume(item.request_type.DESCRIPTOR)
+            )
+            entries = _search_by_volume(index, Search(request.volume_id))
+        calls = newest_calls(entries, limit, self._runtime)
         could_find = partial(_search_could_find, request)
         return journal_pb2.ListCallsResponse(
             calls=calls,
@@ -143,8 +167,8 @@ class DiagnosticsService:
         self, request: pb.SearchInstancesRequest, caller: CallContext
     ) -> pb.SearchInstancesResponse:
         size = validate(_PageSize, request.page_size, "page_size") or DEFAULT_PAGE_SIZE
-        calls = self._indexer.eventful_calls() if request.problems_first else []
-        problems = problems_by_node(Preset(request.preset).apply(calls))
+        calls = self._eventful_calls() if request.problems_first else []
+        problems = problems_by_node(self._indexer.calls(Preset(request.preset).apply(calls)))
         ids, usage, types = self._state.cloud.inspect(
             lambda store: rank_instances(store, request, problems)
         )
@@ -170,9 +194,8 @@ class DiagnosticsService:
         limit = validate(_PageSize, request.limit, "limit") or DEFAULT_PAGE_SIZE
         return self._state.cloud.inspect(partial(search_volumes, request.volume_id, limit))
 
-    def _index(self, preset: Preset, changes: Iterable[Change] = ()) -> CallIndex:
-        index = self._indexer.index(changes)
-        return index._replace(calls=preset.apply(index.calls))
+    def _eventful_calls(self) -> list[Entry]:
+        return list(filterfalse(is_uneventful, self._journal.entries()))
 
     def _instances(self, ids: Iterable[str], caller: CallContext) -> Iterator[cloud_pb2.Instance]:
         for id in ids:
@@ -206,12 +229,14 @@ class DiagnosticsService:
         )
         return message
 
-    def _resolve(
-        self, kind: str, name: str, index: CallIndex, changes: list[Change]
-    ) -> tuple[str, str]:
-        """Return the volume or node that a name stands for, and a warning unless there is one."""
-        known = [*known_ids(kind, self._state), *_mentioned(kind, index, changes)]
-        if not name or name in known:
+    def _resolve(self, kind: str, name: str, changes: list[Change]) -> tuple[str, str]:
+        """Return the volume or node that a name stands for, and a warning if none or many do."""
+        if not name or is_in_cloud(kind, name, self._state):
+            return name, ""
+        if kind == VOLUME and self._indexer.leads_to_volume(name):
+            return name, ""
+        known = self._known_names(kind, changes)
+        if name in known:
             return name, ""
         found = full_names(name, known)
         if kind == VOLUME and not found:
@@ -227,68 +252,73 @@ class DiagnosticsService:
         if found:
             problem = f"matches {len(found)} {kind}s; use a full ID, such as {quoted(found[-1])}"
             return name, f"{kind}_id: {quoted(name)} {problem}"
-        names = dict.fromkeys(filter(None, known))
-        return name, f"{kind}_id: {unknown_name_error(kind, name, names)}"
+        return name, f"{kind}_id: {unknown_name_error(kind, name, known)}"
+
+    def _known_names(self, kind: str, changes: list[Change]) -> Collection[str]:
+        """Return every name of a volume, or of a node. This reads the whole cloud and journal."""
+        names = known_ids(kind, self._state)
+        calls = map(self._indexer.references, self._journal.entries())
+        changes = [change for change in changes if not change.fault]
+        if kind == NODE:
+            names += [call.node for call in calls] + [change.node for change in changes]
+        else:
+            names += self._state.cloud.inspect(_volume_names)
+            names += known_ids(SNAPSHOT, self._state) + known_ids(GROUP, self._state)
+            for call in calls:
+                names += [call.name, call.created, *call.volumes, *call.snapshots]
+                names += dict(call.sources)
+            for change in changes:
+                names += [change.volume, change.snapshot, *change.affected_volumes]
+        return dict.fromkeys(filter(None, names))
 
 
-def _mentioned(kind: str, index: CallIndex, changes: list[Change]) -> list[str]:
-    """Return the names by which the calls and the changes refer to volumes, or to nodes."""
-    changes = [change for change in changes if not change.fault]
-    if kind == NODE:
-        return [call.node for call in index.calls] + [change.node for change in changes]
-    names = [*index.names.values(), *index.sources]
-    for call in index.calls:
-        names += [*call.volumes, *call.references.snapshots]
-    for change in changes:
-        names += [change.volume, *change.affected_volumes]
-    return names
+def _volume_names(store: Store) -> list[str]:
+    disks = (*store.removed_disks, *store.disks)
+    return [disk.tags[NAME_TAG] for disk in disks if NAME_TAG in disk.tags]
 
 
 def _timeline_could_show(request: pb.GetTimelineRequest, dropped: DroppedKind) -> bool:
     if dropped.uneventful and dropped.rpc in HIDDEN_RPCS and not request.polling:
         return False
-    return not request.volume_id or can_name_volume(dropped)
+    return not request.volume_id or can_name_volume(dropped.request_type.DESCRIPTOR)
 
 
 def _search_could_find(request: pb.SearchCallsRequest, dropped: DroppedKind) -> bool:
     is_hidden = request.hide_polling and dropped.rpc in HIDDEN_RPCS
     if dropped.uneventful and (request.only or is_hidden):
         return False
-    if request.volume_id and not can_name_volume(dropped):
+    if request.volume_id and not can_name_volume(dropped.request_type.DESCRIPTOR):
         return False
     return request.rpc.casefold() in dropped.rpc.casefold()
 
 
-def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[IndexedCall]:
-    def volumes(call: IndexedCall) -> Iterable[str]:
-        names = (index.names.get(id, "") for id in call.volumes)
-        return (*call.volumes, *call.references.snapshots, call.references.snapshot_name, *names)
+def _search(calls: list[Entry], request: pb.SearchCallsRequest) -> list[Entry]:
+    """Apply the conditions that need no decoded request."""
 
-    def texts(call: IndexedCall) -> Iterable[str]:
-        entry = call.entry
-        return (*entry.codes, entry.message, *entry.notes, *entry.warnings, *entry.faults)
+    def texts(call: Entry) -> Iterable[str]:
+        return (*call.codes, call.message, *call.notes, *call.warnings, *call.faults)
 
-    calls = list(filter(_ONLY[request.only], index.calls)) if request.only else index.calls
+    if request.only:
+        calls = list(filter(_ONLY[request.only], calls))
     if request.hide_polling:
-        calls = [call for call in calls if not call.is_routine_polling]
-    conditions: list[tuple[str, Callable[[IndexedCall], Iterable[str]]]] = [
-        (request.rpc, lambda call: [call.entry.rpc]),
-        (request.node_id, lambda call: [call.node]),
-        (request.text, texts),
-    ]
-    for text, values in conditions:
-        if text:
-            search = Search(text)
-            calls = [call for call in calls if any(map(search.finds, values(call)))]
-    if request.volume_id:
-        search = Search(request.volume_id)
-        found = {id for id, disk in index.disks.items() if search.finds_volume(disk)}
-        calls = [
-            call
-            for call in calls
-            if not found.isdisjoint(call.volumes) or any(map(search.finds, volumes(call)))
-        ]
+        calls = list(filterfalse(is_routine_polling, calls))
+    if rpc := request.rpc.casefold():
+        calls = [call for call in calls if rpc in call.rpc.casefold()]
+    if request.text:
+        finds = Search(request.text).finds
+        calls = [call for call in calls if any(map(finds, texts(call)))]
     return calls
+
+
+def _search_by_volume(index: CallIndex, search: Search) -> list[Entry]:
+    names = {
+        entry: (*volumes, *references.snapshots, references.snapshot_name)
+        for entry, references, volumes in index.calls
+    }
+    found = set(filter(search.finds, set().union(*names.values())))
+    found.update(id for id, name in index.names.items() if search.finds(name))
+    found.update(id for id, disk in index.disks.items() if search.finds_claim(disk))
+    return [entry for entry, used in names.items() if not found.isdisjoint(used)]
 
 
 def _call_summary(indexed: IndexedCall, call: journal_pb2.Call, progress: str) -> str:

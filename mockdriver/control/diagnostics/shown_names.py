@@ -39,12 +39,19 @@ class Search:
 
     def finds_volume(self, disk: Disk) -> bool:
         """Return whether the text is part of the disk's ID, CSI name or claim."""
-        if self.finds(disk.id) or (NAME_TAG in disk.tags and self.finds(disk.tags[NAME_TAG])):
-            return True
+        return (
+            self.finds(disk.id)
+            or (NAME_TAG in disk.tags and self.finds(disk.tags[NAME_TAG]))
+            or self.finds_claim(disk)
+        )
+
+    def finds_claim(self, disk: Disk) -> bool:
         # Decoding the parameters is slow, so first rule out most disks without it.
-        if PARAMETERS_TAG in disk.tags and self._claim_word in disk.tags[PARAMETERS_TAG].casefold():
-            return self._claim in claim_of(disk).casefold()
-        return False
+        return (
+            PARAMETERS_TAG in disk.tags
+            and self._claim_word in disk.tags[PARAMETERS_TAG].casefold()
+            and self._claim in claim_of(disk).casefold()
+        )
 
 
 def full_names(shown: str, names: Iterable[str]) -> list[str]:
@@ -58,5 +65,5 @@ def full_names(shown: str, names: Iterable[str]) -> list[str]:
 def volumes_of_claim(shown: str, disks: Iterable[Disk]) -> list[str]:
     """Return the IDs of the disks that have this claim. Its namespace is optional."""
     ending = f"/{shown.removeprefix(_CLAIM_LABEL)}"
-    candidates = filter(Search(shown).finds_volume, disks)
+    candidates = filter(Search(shown).finds_claim, disks)
     return [disk.id for disk in candidates if f"/{claim_of(disk)}".endswith(ending)]

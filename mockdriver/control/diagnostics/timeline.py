@@ -21,15 +21,14 @@ class Selection:
         self, index: CallIndex, volume: str, node: str, type_of: Callable[[str], str | None]
     ) -> None:
         self._node = node
-        named = [id for id, name in index.names.items() if name == volume]
-        ids = [volume] if volume in index.names else named or index.sources.get(volume) or [volume]
+        ids = index.ids_of(volume)
         self._volumes = {*ids, volume} if volume else set()
         self._volume_names = {index.names.get(id, id) for id in self._volumes}
         self.calls = [call for call in index.calls if self._includes_call(call)]
         if node and not volume:
             self._add_detaches_from_all_nodes(index)
         self._nodes = {node} if node else {call.node for call in self.calls} - {""}
-        self._types = set(map(type_of, self._nodes))
+        self._types = set(map(type_of, self._nodes)) if volume or node else set()
         self._full_nodes = {
             call.node for call in self.calls if call.entry.code == "RESOURCE_EXHAUSTED"
         } - {""}
