@@ -2,8 +2,11 @@
 
 import itertools
 import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,6 +14,7 @@ from cluster.objects.events import event_lines
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.gate.comparison import differences, read_runs
 from e2e.explore.gate.gate import exit_code, report_lines, verdict_lines
+from e2e.explore.gate.jobs import interruptible
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.run import facts
 from e2e.explore.supervisor.session import Job
@@ -73,6 +77,57 @@ def test_only_what_the_build_causes_is_a_finding(job, own, pinned, code):
     judge = Judge(build(own), build(pinned), compares=True, excuses=True)
 
     assert exit_code([judge.with_faults(job, ["lost"])], fails_on_difference=False) == code
+
+
+def test_broken_workload_is_proven_once_and_never_compared(job):
+    own, pinned = Mock(wraps=build([STALL] * 99)), Mock(wraps=build([]))
+    judge = Judge(own, pinned, compares=True, excuses=True)
+
+    first = judge.without_faults(job, ["foreign-metadata"])
+    second = judge.with_faults(job, ["lost"])
+
+    assert (own.call_count, pinned.call_count) == (3, 1)
+    assert [finding["new"] for finding in first.findings] == [["failure"]]
+    assert second == Verdict(job, is_skipped=True)
+
+
+def test_concurrent_jobs_share_the_proof_of_a_broken_workload(job):
+    parts = [job._replace(directory=job.directory / f"part-{number}") for number in range(7)]
+    all_started, pinned = threading.Barrier(len(parts), timeout=60), Mock(wraps=build([]))
+
+    def own(started):
+        if started.directory.name.startswith("part-"):
+            all_started.wait()
+        return build([STALL])(started)
+
+    judge = Judge(own, pinned, compares=True, excuses=True)
+    with ThreadPoolExecutor(len(parts)) as pool:
+        verdicts = list(pool.map(lambda part: judge.with_faults(part, ["lost"]), parts))
+
+    assert sum(len(verdict.findings) for verdict in verdicts) == pinned.call_count == 1
+
+
+def test_interrupt_keeps_the_results_and_starts_nothing(job):
+    stop, started = threading.Event(), []
+
+    def leak_until_stopped(job):
+        started.append(job)
+        build([LEAK])(job)
+        stop.set()
+        return 130
+
+    stopped = interruptible(leak_until_stopped, stop)
+    judge = Judge(stopped, stopped, compares=True, excuses=True)
+    running = judge.with_faults(job, ["lost"])
+    queued = judge.with_faults(job._replace(directory=job.directory / "queued"), ["lost"])
+    verdicts = [Verdict(job, 5), running, queued]
+
+    assert (len(started), running.runs, queued.runs) == (1, 1, 0)
+    assert [finding["new"] for _, finding in running.excused] == [[LEAK]]
+    assert list(verdict_lines(verdicts, exit_code(verdicts, fails_on_difference=False)))[-2:] == [
+        "1 of 3 jobs finished",
+        "INTERRUPTED: the results are incomplete (exit code 130)",
+    ]
 
 
 @pytest.mark.parametrize(

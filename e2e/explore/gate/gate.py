@@ -8,17 +8,18 @@ import itertools
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
 from cluster.builds.kubernetes_programs import sidecar_names
 from cluster.objects.kinds import Json
-from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, summary_lines
+from e2e.explore.exit_codes import CANNOT_EXPLORE, DIFFERENT, FOUND, INTERRUPTED, summary_lines
 from e2e.explore.families.catalog import ERRORS
 from e2e.explore.families.errors import general_kinds
 from e2e.explore.gate.causes import cause_lines
+from e2e.explore.gate.jobs import interruptible
 from e2e.explore.gate.judge import Judge, Verdict
 from e2e.explore.supervisor.request import Request
 from e2e.explore.supervisor.session import MAX_JOBS, Job, Limits, Session, running_session
@@ -30,6 +31,7 @@ _VERDICTS = {
     FOUND: "FAILED: the build causes a finding",
     CANNOT_EXPLORE: "ERROR: the test could not run",
     DIFFERENT: "FAILED: the builds differ",
+    INTERRUPTED: "INTERRUPTED: the results are incomplete",
 }
 
 
@@ -44,21 +46,28 @@ def run_gate(request: Request) -> int:
         print("PROGRAMS supplies no build, so this tests the pinned one.")
     print(f"Saving the reports in {directory}", flush=True)
     limits = Limits()
-    with ExitStack() as stack:
+    results: list[Future[Verdict]] = []
+    with suppress(KeyboardInterrupt), ExitStack() as stack:
         start = partial(running_session, workloads=request.workloads, limits=limits)
         own = stack.enter_context(start(request.programs, source=request.source))
         pinned = Session(own.cluster, request.programs.pinned(), limits)
         if request.source.rules or not set(request.programs.own_names()) <= set(sidecar_names()):
             # In a shared cluster, the user's manifests would break the pinned build too.
             pinned = stack.enter_context(start(request.programs.pinned(), source=SourceTree()))
-        judge = Judge(own.run, pinned.run, compares=compares, excuses=request.uses_known)
+        builds = interruptible(own.run, limits.stop), interruptible(pinned.run, limits.stop)
+        judge = Judge(*builds, compares=compares, excuses=request.uses_known)
         pool = stack.enter_context(ThreadPoolExecutor(MAX_JOBS))
+        stack.callback(limits.stop.set)
         tasks = list(_tasks(request, judge, directory))
         finished = itertools.count(1)
         results = [
             pool.submit(_with_progress, task, limits, finished, len(tasks)) for task in tasks
         ]
-        verdicts = [own.wait_for(result) for result in results]
+        for result in results:
+            own.wait_for(result)
+    if not results:
+        return INTERRUPTED
+    verdicts = [result.result() for result in results]
     code = exit_code(verdicts, fails_on_difference=request.fails_on_difference)
     lines = [*report_lines(verdicts), *verdict_lines(verdicts, code)]
     text = "".join(f"{printable(line)}\n" for line in lines)
@@ -96,6 +105,8 @@ def _with_progress(
     started = time.monotonic()
     verdict = task()
     outcome = "FINDING" if verdict.findings else "error" if verdict.error else "passed"
+    if verdict.is_skipped:
+        outcome = "skipped, because the workload fails without faults"
     if verdict.differences:
         outcome += f", {plural(len(verdict.differences), 'difference')}"
     if not limits.stop.is_set():
@@ -150,11 +161,16 @@ def verdict_lines(verdicts: Sequence[Verdict], code: int) -> Iterator[str]:
     yield from summary_lines(codes)
     if different := [verdict.job.workload.name for verdict in verdicts if verdict.differences]:
         yield f"Differences in: {', '.join(different)}"
+    if code == INTERRUPTED:
+        finished = sum(not verdict.is_interrupted for verdict in verdicts)
+        yield f"{finished} of {plural(len(verdicts), 'job')} finished"
     yield f"{_VERDICTS[code]} (exit code {code})"
 
 
 def exit_code(verdicts: Sequence[Verdict], *, fails_on_difference: bool) -> int:
-    """Return the exit code. A finding takes precedence, because its bug may stop other jobs too."""
+    """Return the exit code. A finding outranks an error, because its bug may stop other jobs."""
+    if any(verdict.is_interrupted for verdict in verdicts):
+        return INTERRUPTED
     if any(verdict.findings for verdict in verdicts):
         return FOUND
     if any(verdict.error for verdict in verdicts):

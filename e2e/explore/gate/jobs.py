@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import threading
 from collections import Counter
 from collections.abc import Callable
 
@@ -13,7 +14,7 @@ from e2e.explore.supervisor.session import Job
 from mockdriver.explore.kinds import run_name
 
 Build = Callable[[Job], int]
-"""Runs a job with one build, and returns its exit code."""
+"""Runs a job with one build, and returns its exit code. Raises Interrupted."""
 
 NO_FAULT = run_name(None)
 _STARTS = 2
@@ -23,6 +24,23 @@ _ATTEMPTS_FILE = "attempts.jsonl"
 
 class RerunFailed(Exception):
     """A rerun could not start, so it neither confirms nor excuses a finding."""
+
+
+class Interrupted(Exception):
+    """The command is stopping."""
+
+
+def interruptible(build: Build, stop: threading.Event) -> Build:
+    """Raise Interrupted after `stop`, so that a stopped job is not mistaken for a failed one."""
+
+    def run_unless_stopped(job: Job) -> int:
+        if not stop.is_set():
+            code = build(job)
+            if not stop.is_set():
+                return code
+        raise Interrupted
+
+    return run_unless_stopped
 
 
 def variant(job: Job, name: str, *options: str) -> Job:
@@ -50,6 +68,15 @@ def run(build: Build, job: Job, starts: int = _STARTS) -> Json | None:
         if report and (code in (0, FOUND) or report["error"].startswith("no fault was reached")):
             return report
     return None
+
+
+def partial_report(job: Job) -> Json:
+    """Return the runs and findings of a job that may have been stopped, or never started."""
+    try:
+        report: Json = json.loads(job.output.read_bytes())
+    except (FileNotFoundError, ValueError):
+        return {"runs": [], "findings": []}
+    return report
 
 
 def error_of(job: Job) -> str:

@@ -7,15 +7,17 @@ problem therefore counts only if it recurs with the user's build, and never with
 from __future__ import annotations
 
 import itertools
+import threading
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from cluster.objects.kinds import Json
 from e2e.explore.gate import comparison, jobs
 from e2e.explore.gate.attempt_comparison import AttemptComparison
-from e2e.explore.gate.jobs import NO_FAULT, Build, RerunFailed
+from e2e.explore.gate.jobs import NO_FAULT, Build, Interrupted, RerunFailed
 from e2e.explore.run import facts
 from e2e.explore.supervisor.session import Job
 
@@ -42,6 +44,9 @@ class Verdict:
     differences: list[str] = field(default_factory=list)
     error: str = ""
     """Why the job could not be judged."""
+    is_skipped: bool = False
+    """Whether another job has already shown that the workload fails without faults."""
+    is_interrupted: bool = False
 
 
 class Judge:
@@ -55,17 +60,27 @@ class Judge:
         self._attempts = AttemptComparison(own, pinned)
         self._confirmed: set[str] = set()
         """The problems that have already failed the gate, and need no more runs."""
+        self._broken: set[str] = set()
+        """The workloads that fail without faults."""
+        self._locks: dict[str, threading.Lock] = {}
 
     def with_faults(self, job: Job, kinds: list[str]) -> Verdict:
-        return self._judge(job, jobs.variant(job, "", *(f"--kind={kind}" for kind in kinds)))
+        with _verdict_of(job) as verdict:
+            self._judge(verdict, jobs.variant(job, "", *(f"--kind={kind}" for kind in kinds)))
+        return verdict
 
     def without_faults(self, job: Job, general_kinds: list[str]) -> Verdict:
         """Compare the builds' facts. The run with foreign metadata is the user's second one."""
-        own, pinned = job.directory / "facts", job.directory / "pinned-facts"
         selected = jobs.variant(job, "", "--rpc=*", *(f"--kind={kind}" for kind in general_kinds))
-        verdict = self._judge(job, _recording(selected, own))
-        if verdict.error or not self._compares:
-            return verdict
+        with _verdict_of(job) as verdict:
+            self._judge(verdict, _recording(selected, job.directory / "facts"))
+            if self._compares and not verdict.error and job.workload.name not in self._broken:
+                self._compare_facts(verdict)
+        return verdict
+
+    def _compare_facts(self, verdict: Verdict) -> None:
+        job = verdict.job
+        own, pinned = job.directory / "facts", job.directory / "pinned-facts"
         batches = [
             *((self._pinned, pinned, count) for count in _PINNED_COMPARISONS),
             (self._own, own, _OWN_COMPARISONS),
@@ -76,23 +91,23 @@ class Judge:
             )
             if jobs.run(build, batch) is None:
                 verdict.error = "" if verdict.findings else jobs.error_of(batch)
-                return verdict
+                return
             differences = comparison.differences(*map(comparison.read_runs, (own, pinned)))
             if not differences:
                 break
         verdict.differences += differences
-        return verdict
 
-    def _judge(self, job: Job, selected: Job) -> Verdict:
-        report = jobs.run(self._own, selected)
+    def _judge(self, verdict: Verdict, selected: Job) -> None:
+        job, report = verdict.job, self._explore(verdict, selected)
         if report is None:
-            return self._judge_failed_start(job, jobs.error_of(selected))
-        verdict = Verdict(job, len(report["runs"]))
+            return
+        verdict.runs = len(report["runs"])
         names = (f"rerun-{number}" for number in itertools.count(1))
         for finding in report["findings"]:
             for fault in finding["faults"]:
                 try:
-                    reason = self._excuse(job, next(names), fault, finding)
+                    with self._lock_of(job) if fault == NO_FAULT else nullcontext():
+                        reason = self._excuse(job, next(names), fault, finding)
                 except RerunFailed as error:
                     reason, verdict.error = "a rerun could not start", str(error)
                 if reason is None:
@@ -104,28 +119,37 @@ class Judge:
                 verdict.differences = list(self._attempts.differences(job))
             except RerunFailed as error:
                 verdict.error = str(error)
-        return verdict
 
-    def _judge_failed_start(self, job: Job, error: str) -> Verdict:
-        """Blame the user's build if only the pinned one gets through the workload."""
+    def _explore(self, verdict: Verdict, selected: Job) -> Json | None:
+        """Return the report of the user's build, or record in the verdict why there is none."""
+        name = selected.workload.name
+        if name not in self._broken and (report := jobs.run(self._own, selected, starts=1)):
+            return report
+        with self._lock_of(selected):
+            verdict.is_skipped = name in self._broken
+            if verdict.is_skipped or self._fails_without_faults(verdict):
+                self._broken.add(name)
+                return None
+        report = jobs.run(self._own, selected, starts=1)
+        if report is None:
+            verdict.error = jobs.error_of(selected)
+        return report
+
+    def _lock_of(self, job: Job) -> threading.Lock:
+        """Return the lock that lets one job at a time examine a workload's run without faults."""
+        return self._locks.setdefault(job.workload.name, threading.Lock())
+
+    def _fails_without_faults(self, verdict: Verdict) -> bool:
+        """Repeat a failed first run. Blame the user's build if only the pinned one passes it."""
+        job = verdict.job
         own, pinned = (jobs.repeated(job, name, NO_FAULT, 1) for name in ("rerun", "rerun-pinned"))
-        if jobs.run(self._own, own, starts=1) or not jobs.run(self._pinned, pinned):
-            return Verdict(job, error=error)
-        details = [
-            "the workload fails with your build, but not with the pinned one",
-            *error.splitlines(),
-        ]
-        template = next(option for option in job.options if option.startswith("--reproduce-as="))
-        reproduce = template.partition("=")[2].replace("{}", "--max-runs=0")
-        evidence = next(job.directory.glob("*/evidence"), None)
-        finding = {
-            "faults": [NO_FAULT],
-            "new": ["failure"],
-            "details": details,
-            "directory": evidence.parent if evidence else job.directory,
-            "reproduce": reproduce,
-        }
-        return Verdict(job, 1, [finding])
+        if jobs.run(self._own, own):
+            return False
+        if jobs.run(self._pinned, pinned):
+            verdict.runs, verdict.findings = 1, [_workload_failure(job)]
+        else:
+            verdict.error = jobs.error_of(job)
+        return True
 
     def _excuse(self, job: Job, name: str, fault: str, finding: Json) -> str | None:
         """Return why a finding does not count under this fault, or None if it does.
@@ -152,6 +176,39 @@ class Judge:
                 return "the pinned build has it too"
         self._confirmed.update(suspects)
         return None
+
+
+@contextmanager
+def _verdict_of(job: Job) -> Iterator[Verdict]:
+    """Yield an empty verdict. If the block is interrupted, the verdict keeps the results so far."""
+    verdict = Verdict(job)
+    try:
+        yield verdict
+    except Interrupted:
+        report = jobs.partial_report(jobs.variant(job, ""))
+        verdict.is_interrupted, verdict.runs = True, len(report["runs"])
+        excused = {fault for _, finding in verdict.excused for fault in finding["faults"]}
+        verdict.excused += [
+            ("the test was interrupted before its reruns ended", finding)
+            for finding in report["findings"]
+            if finding not in verdict.findings and not excused.issuperset(finding["faults"])
+        ]
+
+
+def _workload_failure(job: Job) -> Json:
+    """Return the finding for a job whose first run has failed."""
+    template = next(option for option in job.options if option.startswith("--reproduce-as="))
+    evidence = next(job.directory.glob("*/evidence"), None)
+    return {
+        "faults": [NO_FAULT],
+        "new": ["failure"],
+        "details": [
+            "the workload fails with your build, but not with the pinned one",
+            *jobs.error_of(job).splitlines(),
+        ],
+        "directory": evidence.parent if evidence else job.directory,
+        "reproduce": template.partition("=")[2].replace("{}", "--max-runs=0"),
+    }
 
 
 def _rerun(build: Build, job: Job) -> Counter[str]:
