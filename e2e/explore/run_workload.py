@@ -11,7 +11,7 @@ import sys
 from cluster.api import ApiError
 from cluster.waiting import WaitTimeout
 from e2e.explore.families import api_faults, errors, omitted_fields, startup_faults
-from e2e.explore.run import facts
+from e2e.explore.run import evidence, facts
 from e2e.explore.run.current_run import CurrentRun, current_run
 from e2e.explore.run.run_record import current_fault, report_problem, run_record
 from e2e.explore.verdicts import agreement
@@ -38,6 +38,8 @@ def _run(name: str, run: CurrentRun) -> None:
             with run_record() as record:
                 if not (error.code == 404 and record.has_acted):  # The action deleted the object.
                     raise
+        finally:
+            evidence.save_events("events-before-cleanup", run, [])
 
 
 def main() -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from cluster.objects.events import event_lines
 from e2e.explore.families.catalog import ERRORS
+from e2e.explore.gate.causes import cause_lines
 from e2e.explore.gate.comparison import differences, read_runs
 from e2e.explore.gate.gate import exit_code, report_lines, verdict_lines
 from e2e.explore.gate.jobs import interruptible
@@ -261,8 +262,25 @@ def test_finding_names_its_panic_or_newest_warning(job, log, cause):
         for minute, kind in enumerate(["Warning", "Warning", "Normal"])
     ]
     (evidence := job.directory / "run/evidence").mkdir(parents=True)
-    (evidence / "events.txt").write_text("\n".join(event_lines(events)))
+    (evidence / "events-before-cleanup.txt").write_text("\n".join(event_lines(events)))
     (evidence / "csi-resizer.log").write_text(log)
     judge = Judge(build([STALL] * 9), build([]), compares=True, excuses=True)
 
     assert f"  likely cause: {cause}" in report_lines([judge.with_faults(job, ["lost"])])
+
+
+@pytest.mark.parametrize(
+    ("saved", "cause"),
+    [
+        ([], "the step"),
+        (["objects-at-stall", "stuck-objects"], "the step"),
+        (["stuck-objects"], "the cleanup"),
+    ],
+)
+def test_event_of_the_cleanup_explains_only_a_stuck_cleanup(tmp_path, saved, cause):
+    (tmp_path / "events-before-cleanup.txt").write_text("12:00 Warning the step\n")
+    (tmp_path / "events.txt").write_text("12:00 Warning the step\n12:01 Warning the cleanup\n")
+    for name in saved:
+        (tmp_path / f"{name}.yaml").touch()
+
+    assert list(cause_lines(tmp_path, tmp_path)) == [f"likely cause: Warning Event of {cause}"]

@@ -32,7 +32,10 @@ def _panic(directory: Path) -> str:
 
 
 def _newest_warning(evidence: Path) -> str:
-    file = evidence / "events.txt"
+    """Ignore the Events of the cleanup, unless the cleanup is the first step that got stuck."""
+    has_stalled = (evidence / "objects-at-stall.yaml").exists()
+    blames_cleanup = (evidence / "stuck-objects.yaml").exists() and not has_stalled
+    file = evidence / ("events.txt" if blames_cleanup else "events-before-cleanup.txt")
     events = _WARNING_EVENT.findall(_read(file)) if file.is_file() else []
     return f"Warning Event of {events[-1]}" if events else ""
 

@@ -28,14 +28,14 @@ def save_objects(name: str, objects: Sequence[Json]) -> None:
         _save(f"{name}.yaml", yaml.safe_dump_all(objects, sort_keys=False))
 
 
-def save_events(run: CurrentRun, objects: Sequence[Json]) -> None:
+def save_events(name: str, run: CurrentRun, objects: Sequence[Json]) -> None:
     """Save the run's Events in its namespace, and those of the cluster-scoped `objects`."""
     events = run.api.all(EVENT, run.namespace)
     if names := {item["metadata"]["name"] for item in objects}:
         others = run.api.all(EVENT, "default")
         events += [event for event in others if event["involvedObject"].get("name") in names]
     lines = event_lines(event for event in events if event_time(event) >= run.started)
-    _save("events.txt", "".join(f"{line}\n" for line in lines))
+    _save(f"{name}.txt", "".join(f"{line}\n" for line in lines))
 
 
 def save_versions() -> None:

@@ -62,7 +62,7 @@ def settle(run: CurrentRun) -> None:
     for item in stuck:
         report_problem(f"stuck/{item['kind']}", _describe(item))
     evidence.save_objects("stuck-objects", stuck)
-    evidence.save_events(run, stuck)
+    evidence.save_events("events", run, stuck)
     with run_record() as record:
         # A sidecar notices a lost connection only at its next call, which may be in the next run.
         needs_restart = record.needs_restart or bool(record.disconnected)
