@@ -70,7 +70,7 @@ test-root:
 	PYTHONDONTWRITEBYTECODE=1 $(venv)/pytest $(parallel) -p no:cacheprovider -m 'mounts and not extended'
 
 test-extended:
-	@$(prerequisites) browser history micromamba mounts
+	@$(prerequisites) browser docker history micromamba mounts
 	@$(MAKE) --no-print-directory go-programs
 	$(call run_tests,extended)
 

@@ -41,8 +41,22 @@ def _without_micromamba() -> str | None:
     return None if shutil.which("micromamba") else "needs micromamba; install it on PATH"
 
 
+def _missing_docker_packages() -> list[str]:
+    packages = {"dockerd": "docker.io", "mmdebstrap": "mmdebstrap"}
+    return [package for program, package in packages.items() if not shutil.which(program)]
+
+
+def _without_docker() -> str | None:
+    if not real_mounts.can_mount():
+        return "needs root on Linux, to start its own Docker daemon"
+    if packages := _missing_docker_packages():
+        return f"needs more packages (Debian: apt-get install {' '.join(packages)})"
+    return None
+
+
 BY_MARKER = {
     "browser": Prerequisite(chromium.unavailable_reason, chromium.missing_packages),
+    "docker": Prerequisite(_without_docker, _missing_docker_packages),
     "history": Prerequisite(_without_history),
     "micromamba": Prerequisite(_without_micromamba),
     "mounts": Prerequisite(real_mounts.unavailable_reason, real_mounts.missing_packages),
