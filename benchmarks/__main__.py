@@ -7,12 +7,13 @@ from pathlib import Path
 
 import click
 
-from benchmarks import call_rate, explore, fixtures, go_module, polling, startup, states
+from benchmarks import call_rate, control, explore, fixtures, go_module, polling, startup, states
 
 COMPARISONS = {
     "startup": startup.main,
     "lookups": call_rate.lookups,
     "cycle": call_rate.cycle,
+    "control": control.main,
     "explore": explore.main,
 }
 BENCHMARKS: dict[str, Callable[..., None]] = {

@@ -63,7 +63,7 @@ def burst() -> None:
         cloud = {**FLEET, "api": {"describe_instances": {"max_ids": 1_000, **quota}}}
         with running(scenario={"cloud": cloud}) as server, ControlClient(server.socket) as control:
             control.cloud.GetCloud()  # Waits until the server responds.
-            result = _load(server, "lookups", NODES, callers=NODES)
+            result = load(server, "lookups", NODES, callers=NODES)
             calls = sum(api.calls for api in control.cloud.ListApis().apis)
             print(
                 f"{name:16}{result.seconds:9.2f}{result.failed:9}{calls:13}"
@@ -76,7 +76,7 @@ def burst() -> None:
     ):
         control.cloud.GetCloud()
         idle_mib = server.peak_mib()
-        result = _load(server, "lookups", LARGE_BURST, callers=LARGE_BURST, nodes=LARGE_BURST)
+        result = load(server, "lookups", LARGE_BURST, callers=LARGE_BURST, nodes=LARGE_BURST)
         peak_mib = server.peak_mib()
         print(f"{'50,000 lookups':16}{result.seconds:9.2f}{result.failed:9}{'':13}{peak_mib:10.0f}")
         print(f"memory per queued call: {(peak_mib - idle_mib) * 1024 / LARGE_BURST:.0f} KiB")
@@ -112,7 +112,7 @@ def _compare(
         results: dict[str, list[Result]] = {name: [] for name in servers}
         for _ in range(ROUNDS):
             for name, server in servers.items():
-                result = _load(server, workload, operations)
+                result = load(server, workload, operations)
                 if result.failed:
                     raise SystemExit(f"{name}: {result.failed} RPCs failed: {result.last_error}")
                 results[name].append(result)
@@ -126,7 +126,7 @@ def _compare(
         return rates
 
 
-def _load(
+def load(
     server: Server, workload: str, operations: int, callers: int = CALLERS, nodes: int = NODES
 ) -> Result:
     command = [str(program("csi-load")), f"-workload={workload}", f"-callers={callers}"]

@@ -1,22 +1,21 @@
-"""Starts the servers under test and reads their resource usage from /proc."""
+"""Starts the servers under test and reads their resource usage."""
 
 from __future__ import annotations
 
 import json
-import os
 import socket
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks import bare_server
 
-START_TIMEOUT_SECONDS = 120.0
+START_TIMEOUT_SECONDS = 600.0
 _POLL_SECONDS = 0.002
 
 NODES = 5_000
@@ -34,9 +33,8 @@ class Server(NamedTuple):
     pid: int
 
     def cpu_seconds(self) -> float:
-        fields = Path(f"/proc/{self.pid}/stat").read_text("utf-8").rpartition(")")[2].split()
-        user, system = fields[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+        # This is Linux's clock_getcpuclockid. The times in /proc have a resolution of only 10 ms.
+        return time.clock_gettime(~self.pid << 3 | 2)
 
     def peak_mib(self) -> float:
         return peak_mib(self.pid)
@@ -59,16 +57,17 @@ def running(
     scenario: Mapping[str, object] | None = None,
     bare: bool = False,
     checkout: Path | None = None,
+    wrapper: Sequence[str] = (),
 ) -> Iterator[Server]:
     """Run mockdriver in a temporary directory, and log to a file there.
 
     With `bare`, run the baseline server from bare_server.py instead. With `checkout`, run the
-    mockdriver of that checkout.
+    mockdriver of that checkout. `wrapper` precedes the command.
     """
     with tempfile.TemporaryDirectory() as directory, Path(directory, "log").open("wb") as log:
         path = Path(directory, "csi.sock")
         program = [bare_server.__file__] if bare else ["-m", "mockdriver", "serve", "--endpoint"]
-        command = [python_of(checkout), *program, str(path), *options]
+        command = [*wrapper, python_of(checkout), *program, str(path), *options]
         if scenario is not None:
             file = Path(directory, "scenario.yaml")
             file.write_text(json.dumps({"scenario": "benchmark", **scenario}), "utf-8")
