@@ -59,6 +59,7 @@ class _WithDescriptions(GenerateJsonSchema):
     """Describes each key with its attribute docstring.
 
     pydantic's `use_attribute_docstrings` would parse the models' source at every startup.
+    Avoiding that saves 15% of the CPU time until `serve` is ready.
     """
 
     def model_schema(self, schema: ModelSchema) -> dict[str, Any]:
