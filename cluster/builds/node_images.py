@@ -142,6 +142,13 @@ def debian_only() -> None:
             _write_stamp(_DEBIAN_ETC, f"{inputs} {id}")
 
 
+def debian_files() -> tuple[Path, Path]:
+    """Return the archive that DEBIAN is built from, and a directory of additions to its /etc."""
+    with file_lock("node-images"):
+        _debian_inputs()
+    return IMAGES / "debian.tar", _DEBIAN_ETC
+
+
 def add(recipes: dict[str, tuple[Path, str]]) -> None:
     """Add images to UNPACKED. Each name maps to a build context and the text of a Dockerfile."""
     debian_only()

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.packaging import dockerfile
-from tests.packaging.installing import only, run
+from tests.packaging.installing import install, only, run
 from tests.packaging.locks import read_lock
 from tests.packaging.tree import copy_to
+from tools.downloads import image_wheels
 
 
 @pytest.fixture(scope="session")
@@ -66,8 +66,11 @@ def pinned_url(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.fixture(scope="session")
-def image(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The container's Python environment, with only the wheel and the packages of core.lock."""
-    root = tmp_path_factory.mktemp("image")
-    dockerfile.build(root)
-    return root / "opt" / "mockdriver"
+def installation(
+    wheel: Path, environment: dict[str, str], tmp_path_factory: pytest.TempPathFactory
+) -> Path:
+    """A virtual environment with only the wheel and the packages of core.lock."""
+    packages = map(str, image_wheels().iterdir())
+    directory = tmp_path_factory.mktemp("installation")
+    python = install(wheel, directory, environment, "--no-index", "--no-compile", *packages)
+    return python.parents[1]

@@ -34,34 +34,36 @@ for module in (mockdriver, csi_spec, csi_pb2, kubelet_spec, pluginregistration_p
 
 @pytest.mark.parametrize("command", [["mockdriver"], ["python", "-m", "mockdriver"]])
 def test_installed_wheel_prints_its_version(
-    image: Path, command: list[str], tmp_path: Path
+    installation: Path, command: list[str], tmp_path: Path
 ) -> None:
     program, *arguments = command
 
-    output = run(image / "bin" / program, *arguments, "--version", cwd=tmp_path)
+    output = run(installation / "bin" / program, *arguments, "--version", cwd=tmp_path)
 
     assert __version__ in output
 
 
-def test_modules_are_imported_from_the_installed_wheel(image: Path, tmp_path: Path) -> None:
-    output = run(image / "bin" / "python", "-c", IMPORT_SCRIPT, cwd=tmp_path)
+def test_modules_are_imported_from_the_installed_wheel(installation: Path, tmp_path: Path) -> None:
+    output = run(installation / "bin" / "python", "-c", IMPORT_SCRIPT, cwd=tmp_path)
 
     assert len(output.split()) == 5
-    assert all(Path(line).is_relative_to(image.resolve()) for line in output.split())
+    assert all(Path(line).is_relative_to(installation.resolve()) for line in output.split())
 
 
-def test_installed_wheel_lists_the_built_in_scenarios(image: Path, tmp_path: Path) -> None:
-    output = run(image / "bin" / "mockdriver", "scenarios", cwd=tmp_path)
+def test_installed_wheel_lists_the_built_in_scenarios(installation: Path, tmp_path: Path) -> None:
+    output = run(installation / "bin" / "mockdriver", "scenarios", cwd=tmp_path)
 
     for path in scenario_files():
         assert path.stem in output
 
 
-def test_installed_wheel_supports_the_dashboard_and_metrics(image: Path, tmp_path: Path) -> None:
+def test_installed_wheel_supports_the_dashboard_and_metrics(
+    installation: Path, tmp_path: Path
+) -> None:
     code = "import mockdriver.metrics.metrics, mockdriver.dashboard.app as app; print(app.STATIC)"
-    static = Path(run(image / "bin" / "python", "-c", code, cwd=tmp_path).strip())
+    static = Path(run(installation / "bin" / "python", "-c", code, cwd=tmp_path).strip())
 
-    assert static.is_relative_to(image.resolve())
+    assert static.is_relative_to(installation.resolve())
     expected = {path.name for path in (ROOT / "mockdriver" / "dashboard" / "static").iterdir()}
     assert {path.name for path in static.iterdir()} == expected
 

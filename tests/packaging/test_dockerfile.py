@@ -1,59 +1,28 @@
-"""Checks the Dockerfile's instructions and the environment that they build."""
+"""Builds and runs the image with Docker, using the commands of docs/install.md."""
 
 from __future__ import annotations
 
-import json
-import signal
-import subprocess
+import os
+import re
+import shlex
+from collections.abc import Callable
 from pathlib import Path
 
-import grpc
 import pytest
 from packaging.utils import canonicalize_name
 
-from csi_spec import csi_pb2, csi_pb2_grpc
+from cluster.builds.node_images import debian_files
+from mockdriver.client import ControlClient
 from tests.docs.blocks import blocks_of
-from tests.packaging.dockerfile import DOCKERFILE, arguments_of, stages
+from tests.packaging.docker_daemon import running_daemon
+from tests.packaging.installing import run
 from tests.packaging.locks import read_lock
-from tests.packaging.tree import ROOT
+from tests.packaging.tree import ROOT, copy_to
 
-# ----------------------------------------------------------------------------------- instructions
+DOCKERFILE = (ROOT / "Dockerfile").read_text(encoding="utf-8")
+RUN = "docker run --pull never --network none"
 
-
-def test_final_stage_runs_as_non_root_without_pip() -> None:
-    build, final, _, default = stages()
-    assert [instruction.text for instruction in default] == ["driver"]
-    assert "\nARG BASE=python:3." in DOCKERFILE.read_text(encoding="utf-8")
-    assert arguments_of(build, "FROM") == ["$BASE AS build"]
-    assert arguments_of(final, "FROM") == ["$BASE AS driver"]
-    assert " pip " not in " ".join(arguments_of(final, "RUN"))
-    assert all(int(id) > 0 for id in arguments_of(final, "USER")[0].split(":")), "not root"
-    (directory,) = arguments_of(final, "VOLUME")
-    assert f"CSI_ENDPOINT=unix://{directory}/csi.sock" in arguments_of(final, "ENV")
-
-
-def test_any_user_can_write_to_a_new_volume(tmp_path) -> None:
-    final, volume = stages()[1], tmp_path / "volume"
-    (directory,) = arguments_of(final, "VOLUME")
-    before_user = final[: [instruction.name for instruction in final].index("USER")]
-
-    for command in arguments_of(before_user, "RUN"):
-        if directory in command:
-            subprocess.run(["sh", "-ec", command.replace(directory, str(volume))], check=True)
-
-    assert volume.stat().st_mode & 0o7777 == 0o1777
-
-
-def test_documented_container_runs_as_the_owner_of_its_socket_directory(tmp_path) -> None:
-    (block,) = [block for block in blocks_of("docs/install.md") if "docker run" in block.text]
-    script = f'docker() {{ printf "%s\\n" "$@"; }}\n{block.text}'
-
-    words = subprocess.check_output(["sh", "-ec", script], cwd=tmp_path, text=True).splitlines()
-
-    source, target = words[words.index("--volume") + 1].split(":")
-    owner = Path(source).stat()
-    assert words[words.index("--user") + 1] == f"{owner.st_uid}:{owner.st_gid}"
-    assert f"VOLUME {target}\n" in DOCKERFILE.read_text(encoding="utf-8")
+Shell = Callable[[str], str]
 
 
 def test_build_output_is_excluded_from_the_image() -> None:
@@ -63,52 +32,78 @@ def test_build_output_is_excluded_from_the_image() -> None:
 
 
 def test_downloaded_packages_are_checked_against_hashes() -> None:
-    installs = [text for text in arguments_of(stages()[0], "RUN") if " install " in text]
+    installs = re.findall(r" pip .*install .*", DOCKERFILE)
     assert installs
     assert all("--require-hashes" in text or "--no-index" in text for text in installs)
 
 
-# ----------------------------------------------------------------------------------- built image
+@pytest.mark.docker
+@pytest.mark.extended
+def test_image(tmp_path: Path) -> None:
+    """This is one test, because each pytest worker would build the image again."""
+    (block,) = [block for block in blocks_of("docs/install.md") if "docker run" in block.text]
+    build, _, start = block.text.partition("\n")
+    clone = copy_to(tmp_path / "c")
+    with running_daemon() as environment:
+
+        def shell(script: str) -> str:
+            return run("sh", "-ec", script, cwd=clone, env=environment)
+
+        build_base(shell)
+        shell(f"{build} --network host")
+
+        check_documented_run(shell, start, clone / "sockets")
+        check_named_volume(shell)
+        check_contents(shell)
 
 
-@pytest.mark.packaging
-def test_image_contains_no_build_tools(image: Path) -> None:
-    code = "from importlib.metadata import distributions as all; print(*(it.name for it in all()))"
-    listed = subprocess.run(
-        [image / "bin/python", "-c", code], capture_output=True, text=True, check=True
-    ).stdout
-    names = {canonicalize_name(name) for name in listed.split()}
-    assert names <= {*read_lock("core"), "mockdriver"}
-    assert "mockdriver" in names
+def build_base(shell: Shell) -> None:
+    """Stand in for the default base image, which needs a registry. It has no bytecode either."""
+    archive, etc = (shlex.quote(str(path)) for path in debian_files())
+    (name,) = re.findall(r"ARG BASE=(.*)", DOCKERFILE)
+    setup = 'cp -r /added/. /etc; ln -s python3 /usr/bin/python; find /usr -name "*.pyc" -delete'
+    shell(f"docker import {archive} debian")
+    shell(f"{RUN} --name base --volume {etc}:/added:ro debian sh -ec '{setup}'")
+    shell(f"docker commit base {name}")
 
 
-@pytest.mark.packaging
-def test_container_command_serves_and_stops_on_sigterm(image: Path, tmp_path: Path) -> None:
-    final = stages()[1]
-    command = [
-        *json.loads(arguments_of(final, "ENTRYPOINT")[0]),
-        *json.loads(arguments_of(final, "CMD")[0]),
-    ]
-    socket = tmp_path / "csi.sock"
-    process = subprocess.Popen(
-        [image / "bin" / command[0], *command[1:]],
-        env={"CSI_ENDPOINT": f"unix://{socket}", "PYTHONUNBUFFERED": "1"},
-        cwd=tmp_path,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL,
-        text=True,
-    )
-    try:
-        assert process.stdout is not None
-        assert "is ready" in process.stdout.readline()
-        with grpc.insecure_channel(f"unix:{socket}") as channel:
-            info = csi_pb2_grpc.IdentityStub(channel).GetPluginInfo(
-                csi_pb2.GetPluginInfoRequest(), timeout=60
-            )
-        assert info.name == "mock.csi.example.com"
-        process.send_signal(getattr(signal, arguments_of(final, "STOPSIGNAL")[0]))
-        assert process.wait(timeout=60) == 0
-        assert not socket.exists()
-    finally:
-        process.kill()
-        process.communicate()
+def check_documented_run(shell: Shell, commands: str, sockets: Path) -> None:
+    sockets.mkdir()
+    os.chown(sockets, 1234, 1234)
+    as_user = "id() { echo 1234; }\n"
+    shell(as_user + commands.replace("docker run", f"{RUN} --detach --name documented"))
+    shell("docker exec documented mockdriver wait --timeout 2m")
+
+    assert (sockets / "csi.sock").stat().st_uid == 1234
+    with ControlClient(sockets / "csi.sock") as control:
+        assert control.cloud.GetInstance(id="i-worker-1").id == "i-worker-1"
+    shell("docker stop -t 60 documented")
+    assert not (sockets / "csi.sock").exists()
+
+
+def check_named_volume(shell: Shell) -> None:
+    """Any user can serve from a new volume, without privileges or a network."""
+    options = "--user 1234 --volume sockets:/run/mockdriver --cap-drop all"
+    shell(f"{RUN} --detach --name server {options} mockdriver")
+    shell(f"{RUN} --rm {options} mockdriver wait --timeout 2m")
+
+    shell("docker stop -t 60 server")
+    assert shell("docker wait server") == "0\n"
+
+
+def check_contents(shell: Shell) -> None:
+    def inside(script: str) -> str:
+        return shell(f"{RUN} --rm --entrypoint sh mockdriver -ec {shlex.quote(script)}")
+
+    assert inside("id -u; id -g").split() == ["65532", "65532"]
+
+    imports = inside("python -v -c 'import mockdriver.cli.serve, mockdriver.dashboard.app' 2>&1")
+    loaded = re.findall(r"^# code object from '?([^'\n]+)", imports, re.MULTILINE)
+    assert loaded
+    assert [path for path in loaded if not path.endswith(".pyc")] == []
+
+    packages = re.findall(r"(\w+)-.*\.dist-info", inside("ls /opt/*/lib/*/site-packages"))
+    assert set(map(canonicalize_name, packages)) - set(read_lock("core")) == {"mockdriver"}
+    assert inside("find /opt -name '*.c'") == ""
+    assert "libicu" not in inside("dpkg-query --show")
+    inside("cd /tmp; truncate -s 300M a b; mkfs.xfs a; mkfs.ext4 b; resize2fs b")

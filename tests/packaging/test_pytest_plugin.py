@@ -42,14 +42,14 @@ def test_that_fails(mockdriver):
 
 @pytest.fixture(scope="module")
 def python(
-    image: Path, environment: dict[str, str], tmp_path_factory: pytest.TempPathFactory
+    installation: Path, environment: dict[str, str], tmp_path_factory: pytest.TempPathFactory
 ) -> Path:
     """The Python of an environment with the wheel, pytest, and pytest-xdist."""
     directory = tmp_path_factory.mktemp("with-pytest")
     python = install("pytest", directory, environment, "pytest-xdist")
     [packages] = directory.glob("venv/lib/*/site-packages")
-    [installed] = image.glob("lib/*/site-packages")
-    (packages / "image.pth").write_text(str(installed))
+    [installed] = installation.glob("lib/*/site-packages")
+    (packages / "installation.pth").write_text(str(installed))
     return python
 
 
