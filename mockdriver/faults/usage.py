@@ -6,7 +6,7 @@ client calls CheckFaults with `forget`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple
@@ -30,6 +30,8 @@ class Usage:
     number: int
     was_enabled: bool
     from_scenario: bool = False
+    owner: str = ""
+    """The session that added the fault, if any."""
     matched_in: int = -1
     """The last period in which the fault matched a call."""
     fired_in: int = -1
@@ -52,6 +54,7 @@ class Unfired(NamedTuple):
     number: int
     name: str
     removed: bool
+    owner: str
     warning: str
 
 
@@ -65,6 +68,8 @@ class UsageRecord:
     """The names of the scenario's faults that have fired. A restart installs them again."""
     warnings: tuple[str, ...] = ()
     """The warnings about all unfired faults, for a fixture whose server has crashed."""
+    owners: tuple[str, ...] = ()
+    """The owner of each item of `unfired`. Records of earlier releases lack them."""
 
 
 class UsageTracker:
@@ -101,11 +106,22 @@ class UsageTracker:
         self._removed = {usage: None for usage in self._removed if not usage.from_scenario}
         self._fired_from_scenario.clear()
 
+    def forget_removed(self, selects: Callable[[Unfired], bool]) -> None:
+        forgotten = {item.number for item in self.unfired((), added_only=True) if selects(item)}
+        self._inherited = [item for item in self._inherited if item.number not in forgotten]
+        self._removed = {usage: None for usage in self._removed if usage.number not in forgotten}
+
     def unfired(self, installed: Sequence[Usage], *, added_only: bool) -> list[Unfired]:
         """Return each installed or removed fault that has not fired."""
         present = set(installed)
         return self._inherited + [
-            Unfired(item.number, item.fault.name or "", item not in present, self._describe(item))
+            Unfired(
+                item.number,
+                item.fault.name or "",
+                item not in present,
+                item.owner,
+                self._describe(item),
+            )
             for item in dict.fromkeys([*self._removed, *installed])
             if self._is_unfired(item) and not (added_only and item.from_scenario)
         ]
@@ -116,14 +132,16 @@ class UsageTracker:
             tuple((item.name, item.warning) for item in added),
             tuple(sorted(self._fired_from_scenario)),
             tuple(item.warning for item in self.unfired(installed, added_only=False)),
+            tuple(item.owner for item in added),
         )
 
     def inherit(self, earlier: UsageRecord, installed: Sequence[Usage]) -> None:
         """Continue the period of an earlier server process."""
+        owners = earlier.owners or [""] * len(earlier.unfired)
         self._inherited = [
-            Unfired(next(self._numbers), name, removed=True, warning=warning)
-            for name, warning in earlier.unfired[-MAX_REMOVED:]
-        ]
+            Unfired(next(self._numbers), name, removed=True, owner=owner, warning=warning)
+            for (name, warning), owner in zip(earlier.unfired, owners, strict=True)
+        ][-MAX_REMOVED:]
         for usage in installed:
             if usage.from_scenario and usage.fault.name in earlier.fired:
                 self.mark_fired(usage)
