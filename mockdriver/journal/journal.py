@@ -96,7 +96,7 @@ class Journal:
         """
         self.latest_findings = deque[Violations](maxlen=DEFAULT_CAPACITY)
         """What `count` has received, before it is added up. Read a copy."""
-        self._in_flight = 0
+        self._in_flight: set[Entry] = set()
         # Copy-on-write, so that subscribers can be woken outside the lock without a copy.
         self._subscribers: tuple[CallContext, ...] = ()
         self._events: deque[Entry] = deque()
@@ -111,12 +111,19 @@ class Journal:
     def resume(self, earlier: SummaryRecord, persist: Callable[[SummaryRecord], None]) -> None:
         """Take over the summary of earlier processes, and pass every change to `persist`."""
         with self._lock:
+            self._summary.set_mark(self.sequence)
             self._summary.resume(earlier, persist)
 
     @property
     def earlier(self) -> SummaryRecord:
         """What earlier processes served since the journal was last cleared."""
         return self._summary.earlier
+
+    def set_mark(self) -> int:
+        """Return the newest sequence number, for use with `earlier.since` after a restart."""
+        with self._lock:
+            self._summary.set_mark(self.sequence)
+            return self.sequence
 
     def begin(
         self,
@@ -133,8 +140,8 @@ class Journal:
             entry.truncate_request()
         with self._lock:
             self.sequence += 1
-            entry.sequence, entry.calls_in_flight = self.sequence, self._in_flight
-            self._in_flight += 1
+            entry.sequence, entry.calls_in_flight = self.sequence, len(self._in_flight)
+            self._in_flight.add(entry)
             self._ring.append(entry)
             if rpc not in self._summary.rpcs:
                 self._summary.add_rpc(rpc)
@@ -170,7 +177,7 @@ class Journal:
         subscribers: Sequence[CallContext] = ()
         with self._lock:
             entry.code = code
-            self._in_flight -= 1
+            self._in_flight.discard(entry)
             if not is_uneventful(entry):
                 self._summary.add_eventful(entry.rpc)
             # Comparing sequence numbers shows whether the entry is still in the ring, because only
@@ -319,11 +326,17 @@ class Journal:
                 self.persist_clear(0, frozenset())
             self.sequence = self.window_start = self.cleared_through = 0
             self.carried_over = frozenset()
+            self._summary.set_mark(0)
             return True
 
     def in_flight(self) -> int:
         with self._lock:
-            return self._in_flight
+            return len(self._in_flight)
+
+    def running(self) -> list[Entry]:
+        """Return the calls in flight, including those that the journal has dropped."""
+        with self._lock:
+            return list(self._in_flight)
 
     @contextmanager
     def subscribe(

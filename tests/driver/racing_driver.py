@@ -77,4 +77,4 @@ class RacingDriver(SmallDriver):
         assert "RUNNING" not in self.codes()
         assert self.keys_in_flight() == 0
         assert self.region.cloud.core._watchers == {}
-        assert self.journal._in_flight == 0
+        assert self.journal.in_flight() == 0
