@@ -266,14 +266,19 @@ class Operator:
         with self._core as store:
             n = len(store.interfaces_on(store.instances[instance].id))
             ids = [] if id is None else [id]
+            reserved = self._reserved_interface_ids(store)
             while len(ids) < count:
                 n += 1
-                if f"{instance}-eni-{n}" not in store.network_interfaces:
-                    ids.append(f"{instance}-eni-{n}")
+                generated = f"{instance}-eni-{n}"
+                if generated not in store.network_interfaces and generated not in reserved:
+                    ids.append(generated)
             added = [NetworkInterface(id, instance) for id in ids]
             for interface in added:
                 store.network_interfaces.add(interface)
             return added
+
+    def _reserved_interface_ids(self, store: Store) -> Collection[str]:
+        return ()
 
     def remove_network_interfaces(
         self, instance: str, count: int = 1, id: str | None = None
