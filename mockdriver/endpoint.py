@@ -59,8 +59,13 @@ def is_loopback(host: str) -> bool:
 
 def parse_address(endpoint: str | Path) -> Address:
     """Parse a Unix socket endpoint, or tcp://HOST:PORT on loopback. Raises EndpointError."""
-    if isinstance(endpoint, Path) or not endpoint.startswith("tcp://"):
+    if isinstance(endpoint, Path) or "://" not in endpoint or endpoint.startswith(("unix:", "/")):
         return parse_endpoint(endpoint)
+    if not endpoint.startswith("tcp://"):
+        raise EndpointError(
+            f"endpoint {endpoint!r}: expected a Unix socket, such as unix:///run/csi.sock, "
+            "or tcp://HOST:PORT"
+        )
     try:
         address = parse_host_port(endpoint, prefix="tcp://")
     except EndpointError as error:

@@ -98,9 +98,16 @@ class Cloud(control_rpcs.Cloud):
         added = self.AddNetworkInterface(instance=instance, count=count).network_interfaces
         return [interface.id for interface in added]
 
-    def remove_eni(self, instance: str, id: str = "") -> None:
-        """Remove the network interface (ENI) with this ID, or else the newest one."""
-        self.RemoveNetworkInterface(instance=instance, id=id)
+    def remove_eni(self, instance: str, id: str | int = "", *, count: int | None = None) -> None:
+        """Remove the network interface (ENI) with this ID, or else the newest `count`, or one.
+
+        A number in place of the ID is a count, as in `add_eni`.
+        """
+        if isinstance(id, int):
+            if count is not None:
+                raise TypeError(f"remove_eni got two counts, {id} and {count}; pass one")
+            count, id = id, ""
+        self.RemoveNetworkInterface(instance=instance, id=id, count=count)
 
 
 @with_attributes(deprecated.STATE)

@@ -13,6 +13,7 @@ import grpc
 from mockdriver.client.control_rpcs import State
 from mockdriver.client.errors import ControlError
 from mockdriver.client.rpc import Connection
+from mockdriver.control.effects import EFFECTS, Kind
 from mockdriver.control.v1 import SESSION_KEY, state_pb2
 
 CONNECT_SECONDS = 5.0
@@ -22,11 +23,6 @@ _Response = TypeVar("_Response")
 
 _CLOSE_SECONDS = 60.0
 _PAUSE_SECONDS = 0.1
-_REPEATABLE = (
-    *("Get", "List", "Count", "Expect", "Verify", "Check", "Wait"),
-    *("DeleteFault", "CloseSession", "RemoveLeftovers"),
-)
-"""The prefixes of the RPCs that are safe to send twice."""
 
 
 class Session:
@@ -63,7 +59,9 @@ class Session:
         probe = State(copy(connection)).GetServer
 
         def send(rpc: str, attempt: Callable[[], Any]) -> Any:
-            if rpc.startswith(_REPEATABLE):
+            if self.is_closed and EFFECTS[rpc].kind is not Kind.READS:
+                raise ValueError(f"{rpc} is refused, because the test that connected has ended")
+            if EFFECTS[rpc].is_repeatable:
                 return self._retry(attempt)
             self._retry(probe)  # Another request is sent only once, when the server is back.
             return attempt()

@@ -16,6 +16,7 @@ from mockdriver.control.messages import (
     required,
     to_dict,
 )
+from mockdriver.control.session_scope import Session
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import FaultEngine, FaultState
@@ -40,12 +41,17 @@ _JSON = 'JSON, in which a string needs its own quotes: "\\"a\\""'
 
 
 class FaultsService:
+    """All Faults RPCs except CheckFaults, which is in `verdict_rpcs.py`."""
+
     def __init__(self, faults: FaultEngine, runtime: Runtime) -> None:
         self._faults = faults
         self._runtime = runtime
 
-    def CreateFault(self, request: pb.CreateFaultRequest, caller: CallContext) -> pb.Fault:
-        return _to_message(self._faults.create(_parse_fault(request.fault), before=request.before))
+    def CreateFault(
+        self, request: pb.CreateFaultRequest, caller: CallContext, session: Session | None = None
+    ) -> pb.Fault:
+        fault, owner = _parse_fault(request.fault), session.name if session else ""
+        return _to_message(self._faults.create(fault, before=request.before, owner=owner))
 
     def ListFaults(
         self, request: pb.ListFaultsRequest, caller: CallContext
@@ -82,15 +88,6 @@ class FaultsService:
         return pb.ExplainFaultsResponse(
             acts=next((verdict.fault for verdict in verdicts if verdict.acts), ""),
             verdicts=[verdict_type(**verdict._asdict()) for verdict in verdicts],
-        )
-
-    def CheckFaults(
-        self, request: pb.CheckFaultsRequest, caller: CallContext
-    ) -> pb.CheckFaultsResponse:
-        unfired = self._faults.check_unfired(forget=request.forget, added_only=request.added_only)
-        return pb.CheckFaultsResponse(
-            warnings=[fault.warning for fault in unfired],
-            unfired=[message(pb.UnfiredFault, fault) for fault in unfired],
         )
 
     def ListBarriers(

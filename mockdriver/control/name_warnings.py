@@ -54,10 +54,6 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
     """Warn about each condition that matches nothing, if the response has a `warnings` field."""
     if not hasattr(response, "warnings"):
         return
-    if rpc == "CheckFaults" and not request.added_only:
-        response.warnings.extend(state.awaited_nodes.copy())
-    if rpc == "CheckFaults" and request.forget:
-        state.awaited_nodes.clear()
     if rpc in ("CreateFault", "UpdateFault"):
         _add_unused_keys(request.fault, response, state)
     for path, problem in _problems(rpc, request, state):
@@ -125,13 +121,6 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
             yield from _blind_spots(CallFilter(**to_dict(selector)), path, state)
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), _Unknown("note", selector.note, problem)
-        # `after` can be a stale sequence number, from before the journal was cleared or the server
-        # restarted. An assertion with an upper bound, such as `never`, then fails with its own
-        # error. Other assertions check only the retained calls, so they need a warning.
-        if rpc in ("ExpectCalls", "WaitForCalls") and (
-            reason := state.journal.outside_window(selector.after)
-        ):
-            yield (*path, "after"), reason
 
 
 def _has_matched(selector: Any, path: Path, state: ServerState) -> bool:

@@ -2,7 +2,7 @@
 
 A request without `after` covers the calls since the journal was last cleared, and a restart does
 not count as clearing it. If `after` is a mark from before a restart, the journal reports that
-itself (see `Journal.gap`), and `excuse_earlier_mark` withdraws the warning where nothing is lost.
+itself (see `Journal.gap`).
 """
 
 from __future__ import annotations
@@ -12,14 +12,15 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.checks.origins import CREATED_KINDS
-from mockdriver.control.messages import to_dict
-from mockdriver.control.verdict_rpcs import reported_findings
+from mockdriver.control.messages import selectors, to_dict
+from mockdriver.control.verdict_rpcs import precedes_restart, reported_findings
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.journal.entry import RUNNING
 from mockdriver.journal.filters import CallFilter
-from mockdriver.journal.journal import RESTART_STRIDE, Journal
+from mockdriver.journal.journal import Journal
 from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.journal.summary import SummaryRecord
+from mockdriver.validation.errors import format_path
 
 _MAX_NAMED_RPCS = 3
 
@@ -45,24 +46,18 @@ def add_restart_gap(rpc: str, request: Any, response: Any, earlier: SummaryRecor
         response.warnings.append(response.restart_gap)
 
 
-def excuse_earlier_mark(rpc: str, request: Any, response: Any, journal: Journal) -> None:
-    """Remove the warning that `after` precedes a restart, if the verdict is complete anyway."""
-    if rpc not in ("WaitForCalls", "ExpectCalls", "VerifyRules"):
+def add_stale_marks(rpc: str, request: Any, response: Any, journal: Journal) -> None:
+    """Warn if an assertion's `after` is from before the journal was cleared or a restart.
+
+    The calls that a restart has lost cannot disprove a result that is met, because an upper bound
+    is never met with such a mark.
+    """
+    if rpc not in ("WaitForCalls", "ExpectCalls"):
         return
-    after = getattr(request, "filter", request).after
-    starts_at_restart = journal.window_start % RESTART_STRIDE == 0
-    if not (after and starts_at_restart and max(after, 0) < journal.window_start):
-        return
-    if rpc == "VerifyRules":
-        # A state file keeps only the first violation of each rule, which would hide a later one.
-        kept = reported_findings(request, journal.earlier.findings)
-        may_hide = journal.earlier.lost_findings or any(item.sequence <= after for item in kept)
-        is_complete = journal.cleared_through <= max(after, 0) and not may_hide
-    else:  # An upper bound is never met with such a mark.
-        is_complete = rpc == "WaitForCalls" or response.met
-    if is_complete:
-        reason = journal.outside_window(after)
-        response.warnings[:] = [text for text in response.warnings if not text.endswith(reason)]
+    for path, call_filter in selectors(request):
+        is_proven = getattr(response, "met", True) and precedes_restart(call_filter.after, journal)
+        if not is_proven and (reason := journal.outside_window(call_filter.after)):
+            response.warnings.append(f"{format_path((*path, 'after'))}: {reason}")
 
 
 def _count(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:

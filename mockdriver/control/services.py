@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import partial
+from inspect import signature
 from typing import Any, NoReturn, cast
 
 import grpc
@@ -13,16 +14,17 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from mockdriver.cloud import CallContext
-from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.decoding import decode
 from mockdriver.control.diagnostics.changes import ChangeLog
 from mockdriver.control.diagnostics.service import DiagnosticsService
+from mockdriver.control.effects import EFFECTS, Target
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.name_warnings import add_warnings, drop_joined_nodes
-from mockdriver.control.restart_gaps import add_restart_gap, excuse_earlier_mark
-from mockdriver.control.sessions import Session, Sessions
+from mockdriver.control.restart_gaps import add_restart_gap, add_stale_marks
+from mockdriver.control.session_scope import Session, lost_calls
+from mockdriver.control.sessions import SessionCloud, Sessions
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
@@ -35,6 +37,7 @@ from mockdriver.control.v1 import (
     state_pb2,
 )
 from mockdriver.control.verdict_rpcs import VerdictRpcs
+from mockdriver.state.evidence import store_rule_history
 from mockdriver.state.server_state import ServerState
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
@@ -56,7 +59,8 @@ class ControlServices:
     """The control API services of one server.
 
     Each service method is named after its RPC and takes the request and a `CallContext`. It returns
-    the response, None for an empty response, or an iterator for a stream.
+    the response, None for an empty response, or an iterator for a stream. A method with the
+    parameter `session` also gets the session of a connected test.
     """
 
     def __init__(self, server_state: ServerState) -> None:
@@ -65,11 +69,12 @@ class ControlServices:
         self._lock = server_state.runtime.lock()
         self._active = dict.fromkeys(CONCURRENCY_LIMITS, 0)
         self._changes = ChangeLog(server_state)
-        self._sessions = Sessions(server_state)
+        self._sessions = Sessions(server_state, self._changes)
         implementations = (
-            ("Cloud", CloudService(server_state)),
+            ("Cloud", SessionCloud(server_state, None)),
             ("Faults", FaultsService(server_state.faults, server_state.runtime)),
             ("Journal", JournalService(server_state.journal, server_state.runtime)),
+            ("Faults", VerdictRpcs(server_state)),
             ("Journal", VerdictRpcs(server_state)),
             ("State", StateService(server_state)),
             ("State", self._sessions),
@@ -89,33 +94,44 @@ class ControlServices:
         rpc: str,
         request: Message,
         caller: CallContext,
-        session: Session | None = None,
+        token: str = "",
     ) -> Any:
         """Call an RPC in-process: `call("Cloud", "Attach", AttachRequest(...), caller)`.
 
         Returns the response, or an iterator for a stream. Raises the errors in `status.CODES`.
+        `token` is that of the request's session.
         """
         method = self._methods.get((service, rpc))
         if method is None:
             raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
+        session = self._sessions.get(token) if token else None
         if session is not None:
+            if service == "Cloud":
+                method = getattr(SessionCloud(self._state, session), rpc)
+            elif "session" in signature(method).parameters:
+                method = partial(method, session=session)
             method = partial(self._sessions.invoke, session, rpc, method)
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
-        if rpc == "ClearMounts" or (service == "Cloud" and not rpc.startswith(("Get", "List"))):
-            self._state.checks.rules.store()  # The cloud will no longer show what the CO was told.
-        if rpc in ("CheckFaults", "Reset", "LoadScenario", "RestoreSnapshot"):
+        target = EFFECTS[rpc].target
+        if target in (Target.CLOUD, Target.MOUNTS):
+            store_rule_history(self._state)
+        elif target is Target.EVERYTHING:
             drop_joined_nodes(self._state)
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
         with self._admit("wait") if waits else nullcontext():
-            response = self._changes.record(service, rpc, request, lambda: method(request, caller))
-        add_warnings(rpc, request, response, self._state)
-        add_restart_gap(rpc, request, response, self._sessions.lost_calls(session))
-        excuse_earlier_mark(rpc, request, response, self._state.journal)
-        if session is not None:
-            self._sessions.limit_warnings(session, response)
+            response = self._changes.record(rpc, request, lambda: method(request, caller))
+        self._add_warnings(rpc, request, response, session)
         return GetMessageClass(descriptor.output_type)() if response is None else response
+
+    def _add_warnings(self, rpc: str, request: Any, response: Any, session: Session | None) -> None:
+        add_warnings(rpc, request, response, self._state)
+        add_stale_marks(rpc, request, response, self._state.journal)
+        add_restart_gap(rpc, request, response, lost_calls(self._state, session))
+        if session is not None:
+            unknown_names = getattr(response, "unknown_names", ())
+            session.name_warnings.update(item.warning for item in unknown_names)
 
     def _stream(self, responses: Iterator[Message]) -> Iterator[Message]:
         with self._admit("watch"):
@@ -148,10 +164,9 @@ class ControlServices:
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
         def dispatch(body: bytes, context: grpc.ServicerContext) -> Any:
             request = decode(method, body)
-            token = dict(context.invocation_metadata()).get(SESSION_KEY)
-            session = Session.parse(str(token)) if token else None
+            token = str(dict(context.invocation_metadata()).get(SESSION_KEY, ""))
             caller = CallContext(self._runtime, context)
-            return self.call(service, method.name, request, caller, session)
+            return self.call(service, method.name, request, caller, token)
 
         def unary(body: bytes, context: grpc.ServicerContext) -> bytes:
             try:

@@ -1,89 +1,118 @@
 """Lets several tests share one server. The RPCs are documented in state.proto.
 
-A request belongs to a session if its metadata has the session's token. The token holds the whole
-`Session`, so it stays valid when the server restarts.
+A request belongs to a session if its metadata has the session's token. `effects.py` says what each
+RPC does in a session.
 """
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import count
-from typing import Any, NamedTuple
+from typing import Any
 
 from mockdriver.cloud import Attachment, CallContext, Disk
-from mockdriver.cloud.sessions import SessionOperator, undo
+from mockdriver.cloud.sessions import SessionOperator, owners_on, undo
 from mockdriver.control.cloud_service import CloudService
+from mockdriver.control.diagnostics.changes import ChangeLog, names_fault
+from mockdriver.control.effects import EFFECTS, Kind, Target
 from mockdriver.control.errors import SharedState
-from mockdriver.control.v1 import faults_pb2
+from mockdriver.control.messages import to_dict
+from mockdriver.control.session_scope import PREFIX, Session, fault_owner, ids_in
+from mockdriver.control.v1 import cloud_pb2, faults_pb2
 from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.driver.access import is_declared, is_out_of_band
 from mockdriver.faults.errors import FaultNotFound
-from mockdriver.faults.targets import rpcs
-from mockdriver.journal.journal import BEFORE_FIRST_CALL, RESTART_STRIDE
-from mockdriver.journal.summary import SummaryRecord
+from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.message_text import quoted
+from mockdriver.scenario.cloud_model import TransitionsModel
+from mockdriver.state.evidence import store_rule_history
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import InvalidInput, not_allowed
+from mockdriver.validation.id_fields import NODE, VOLUME
+from mockdriver.validation.models import validate
 
-_PREFIX = "mockdriver-test"
-_TOKEN = re.compile(rf"({_PREFIX}-(\w*)-\d+):(-1|\d{{1,18}})")
+_MAX_SESSIONS = 1_000
+"""How many sessions stay in memory. A closed one is still needed for its test's report."""
 
-_OWNED_RPCS = (
-    "AddDisk",
-    "Attach",
-    "Detach",
-    "FillInstance",
-    "AddNetworkInterface",
-    "RemoveNetworkInterface",
-)
-"""The Cloud RPCs whose changes are recorded for CloseSession."""
+_REPEATABLE = [rpc for rpc, effect in EFFECTS.items() if effect.is_repeatable]
 
 
-class Session(NamedTuple):
-    """`run_id` identifies the process that opened the session, and `mark` its newest call then."""
+class SessionCloud(CloudService):
+    """The Cloud service of a session, or of the requests that have none."""
 
-    name: str
-    run_id: str
-    mark: int
-
-    @classmethod
-    def parse(cls, token: str) -> Session:
-        if not (match := _TOKEN.fullmatch(token)):
-            raise InvalidInput(("token",), not_allowed(token, "a token from OpenSession"))
-        return cls(match[1], match[2], int(match[3]))
-
-
-class _SessionCloud(CloudService):
-    def __init__(self, state: ServerState, session: Session) -> None:
+    def __init__(self, state: ServerState, session: Session | None) -> None:
         super().__init__(state)
-        self._operator = SessionOperator(state.cloud.core, session.name)
+        self._session = session.name if session else ""
+        self._operator = SessionOperator(state.cloud.core, self._session)
+
+    def FillInstance(self, request: cloud_pb2.FillInstanceRequest, caller: CallContext) -> Any:
+        response = super().FillInstance(request, caller)
+        if self._state.cloud.inspect(lambda store: owners_on(store, request.id)) - {self._session}:
+            response.notices.append(
+                f"node {quoted(request.id)} has disks or network interfaces of another connected "
+                "test; if that test was killed, remove its leftovers with RemoveLeftovers"
+            )
+        return response
 
 
 class Sessions:
     """The session RPCs of the State service, and the rules for a session's other requests."""
 
-    def __init__(self, state: ServerState) -> None:
+    def __init__(self, state: ServerState, changes: ChangeLog) -> None:
         self._state = state
+        self._changes = changes
         self._numbers = count(1)
-        self._fault_owners: dict[int, str] = {}
-        """The session of each fault that a test has named itself, by the fault's number."""
-        self._name_warnings = defaultdict[str, set[str]](set)
-        """Each session's warnings about unknown names. CheckFaults reports some of them."""
+        self._lock = state.runtime.lock()
+        self._by_token: dict[str, Session] = {}
+        """The least recently used comes first."""
+
+    def get(self, token: str) -> Session:
+        """Return the session that has this token. Raises InvalidInput."""
+        with self._lock:
+            session = self._by_token.pop(token) if token in self._by_token else Session(token)
+            self._by_token[token] = session
+            if len(self._by_token) > _MAX_SESSIONS:
+                del self._by_token[next(iter(self._by_token))]
+            return session
 
     def OpenSession(self, request: pb.OpenSessionRequest, caller: CallContext) -> pb.Session:
-        name, mark = self._new_name(_PREFIX), self._state.journal.sequence or BEFORE_FIRST_CALL
-        return pb.Session(name=name, mark=mark, token=f"{name}:{mark}")
+        name, mark = self._new_name(PREFIX), self._state.journal.set_mark() or BEFORE_FIRST_CALL
+        SessionOperator(self._state.cloud.core, name).open()
+        return pb.Session(name=name, mark=mark, token=f"{name}:{mark}", repeatable=_REPEATABLE)
+
+    def OverrideTransitions(
+        self,
+        request: cloud_pb2.SetTransitionsRequest,
+        caller: CallContext,
+        session: Session | None = None,
+    ) -> cloud_pb2.Transitions:
+        cloud = SessionCloud(self._state, session)
+        if session is None:
+            return cloud.SetTransitions(request, caller)
+        fields = to_dict(request)
+        model = validate(TransitionsModel, fields)
+        operator = SessionOperator(self._state.cloud.core, session.name)
+        operator.override_transitions(**{name: getattr(model, name) for name in fields})
+        return cloud.GetTransitions(cloud_pb2.GetTransitionsRequest(), caller)
 
     def CloseSession(self, request: pb.CloseSessionRequest, caller: CallContext) -> pb.Cleanup:
-        return self._clean_up(Session.parse(request.token).name)
+        session = self.get(request.token)
+        session.is_closed = True
+        cleanup = self._clean_up(session.name)
+        cleanup.notices.extend(session.notices.copy())
+        return cleanup
 
     def RemoveLeftovers(
-        self, request: pb.RemoveLeftoversRequest, caller: CallContext
+        self,
+        request: pb.RemoveLeftoversRequest,
+        caller: CallContext,
+        session: Session | None = None,
     ) -> pb.Cleanup:
-        return self._clean_up(None)
+        cleanup = self._clean_up(None)
+        if session is not None:
+            SessionOperator(self._state.cloud.core, session.name).open()
+        return cleanup
 
     def _new_name(self, prefix: str) -> str:
         return f"{prefix}-{self._state.runtime.id}-{next(self._numbers)}"
@@ -99,28 +128,38 @@ class Sessions:
         caller: CallContext,
     ) -> Any:
         """Call an RPC's method for a session. This changes `request`. Raises SharedState."""
-        if effect := _shared_effect(rpc, request):
+        effect = EFFECTS[rpc]
+        if effect.is_refused(request):
             raise SharedState(
-                f"{rpc} would {effect}, so a connected test cannot use it. Its teardown removes "
-                "what it added. If no other test is running, use `mockdriver ctl`"
+                f"{rpc} would {effect.harm}, so a connected test cannot use it. Its teardown "
+                "removes what it added. If no other test is running, use `mockdriver ctl`"
             )
+        if session.is_closed and effect.kind is not Kind.READS and rpc != "CloseSession":
+            raise SharedState(f"{rpc} is refused, because the test that connected has ended")
+        session.remember(rpc, request)
         scope = getattr(request, "filter", request)
         if getattr(scope, "after", None) == 0 and self._needs_mark(session, rpc):
             scope.after = session.mark
-        if rpc in _OWNED_RPCS:
-            method = getattr(_SessionCloud(self._state, session), rpc)
-        if rpc == "CreateFault" and not request.fault.name:
-            request.fault.name = self._new_name(session.name)
-            return method(request, caller)
-        owns_fault = rpc == "CreateFault" or (
-            rpc == "UpdateFault" and request.fault.name in self._faults_of(session.name)
-        )
+        if rpc == "CreateFault":
+            request.fault.name = request.fault.name or self._new_name(session.name)
+            session.fault_names.add(request.fault.name)
+        harm = self._harm(session, rpc, request)
         response = method(request, caller)
-        if owns_fault:
-            with suppress(FaultNotFound):  # Its lifetime may have ended.
-                number = self._state.faults.get(response.name).usage.number
-                self._fault_owners[number] = session.name
+        if harm:
+            session.notices[f"this test called {rpc}, which can {harm}"] = None
+        if session.is_closed and effect.kind is Kind.UNDONE:  # The teardown overtook this request.
+            self._clean_up(session.name)
         return response
+
+    def _harm(self, session: Session, rpc: str, request: Any) -> str:
+        """Return what a request can do to other tests, or ""."""
+        effect = EFFECTS[rpc]
+        if effect.target is Target.FAULTS:
+            for item in self._state.faults.snapshot().faults:
+                is_own = fault_owner(item.name, item.usage.owner) == session.name
+                if not is_own and names_fault(request, item.fault):
+                    return "change a fault or a barrier that it did not add"
+        return "" if effect.is_harmless(request) else effect.harm
 
     def _needs_mark(self, session: Session, rpc: str) -> bool:
         """Return whether a verdict would otherwise cover calls from before the session."""
@@ -132,88 +171,61 @@ class Sessions:
         has_resumed = journal.cleared_through <= max(session.mark, 0) < journal.window_start
         return has_resumed and rpc in ("VerifyRules", "ExpectNoLeaks")
 
-    def lost_calls(self, session: Session | None) -> SummaryRecord:
-        """Return what earlier processes served. A session can reveal that there were some."""
-        journal = self._state.journal
-        has_restarted = session is not None and session.run_id != self._state.runtime.id
-        if has_restarted and journal.window_start < RESTART_STRIDE:
-            unknown = frozenset(rpcs())
-            return SummaryRecord(unknown, lost_findings=unknown, lost_origins=unknown)
-        return journal.earlier
-
-    def limit_warnings(self, session: Session, response: Any) -> None:
-        """Remove other tests' faults and nodes from a response of CheckFaults."""
-        for unknown in getattr(response, "unknown_names", ()):
-            self._name_warnings[session.name].add(unknown.warning)
-        if not isinstance(response, faults_pb2.CheckFaultsResponse):
-            return
-        for index in reversed(range(len(response.warnings))):
-            if index < len(response.unfired):
-                fault = response.unfired[index]
-                if not self._owns(session.name, fault.name, fault.number):
-                    del response.unfired[index], response.warnings[index]
-            elif response.warnings[index] not in self._name_warnings.get(session.name, ()):
-                del response.warnings[index]
-
     # ------------------------------------------------------- cleanup; None stands for every session
-
-    def _owns(self, session: str | None, fault: str, number: int) -> bool:
-        if owner := self._fault_owners.get(number):
-            return session in (None, owner)
-        return fault.startswith(f"{session or _PREFIX}-")
-
-    def _faults_of(self, session: str | None) -> list[str]:
-        faults = self._state.faults.snapshot().faults
-        return [item.name for item in faults if self._owns(session, item.name, item.usage.number)]
 
     def _clean_up(self, session: str | None) -> pb.Cleanup:
         state = self._state
-        # Removing a barrier releases its calls, whose volumes must not vanish while they run.
-        running = (entry.fields("request") for entry in state.journal.entries() if not entry.ended)
-        requested = {request.get("volume_id") for request in running if request}
-        faults = self._faults_of(session)
-        for name in faults:
-            with suppress(FaultNotFound):
-                state.faults.delete(name)
-        for number, owner in self._fault_owners.copy().items():
-            if session in (None, owner):
-                self._fault_owners.pop(number, None)
-        self._name_warnings.pop(session or "", None)
-        mounts = {(record.volume_id, record.node_id) for record in state.mounts.records()}
+        # Removing a barrier releases its calls, so find out first what they need.
+        uses = list(self._uses())
+        faults = self._remove_faults(session)
+        uses += self._uses()
 
         def is_in_use(item: Disk | Attachment) -> bool:
             if isinstance(item, Disk):
-                return item.id in requested or any(volume == item.id for volume, _ in mounts)
-            is_published = not (is_out_of_band(item.tags) or is_declared(item.tags))
-            return is_published or (item.disk, item.instance) in mounts
+                return any((VOLUME, item.id) in ids for ids in uses)
+            both = {(VOLUME, item.disk), (NODE, item.instance)}
+            return _is_published(item) or any(both <= ids for ids in uses)
 
-        state.checks.rules.store()  # The cloud will no longer show what the CO was told.
+        store_rule_history(state)
         undone = undo(state.cloud.core, session, is_in_use)
-        for id in undone.removed_disks:
-            state.driver.contents.remove(id)
-        return pb.Cleanup(
-            notices=[
-                f"disk {quoted(id)} is still in use, so it was not removed"
-                for id in undone.kept_disks
-            ],
-            undone=undone.count + len(faults),
-        )
+        for item in undone.resources:
+            if isinstance(item, Disk):
+                state.driver.contents.remove(item.id)
+        self._changes.record_cleanup("CloseSession" if session else "RemoveLeftovers", undone)
+        return pb.Cleanup(notices=_kept_notices(undone.kept), undone=undone.count + faults)
+
+    def _uses(self) -> Iterator[set[tuple[str, str]]]:
+        """Yield the resources that each running call and each mount names."""
+        for entry in self._state.journal.running():
+            yield {*ids_in(entry.fields("request")), (NODE, entry.node_id or "")}
+        for mount in self._state.mounts.records():
+            yield {(VOLUME, mount.volume_id), (NODE, mount.node_id)}
+
+    def _remove_faults(self, session: str | None) -> int:
+        def is_own(name: str, recorded_owner: str) -> bool:
+            owner = fault_owner(name, recorded_owner)
+            return bool(owner) and session in (None, owner)
+
+        faults = self._state.faults
+        own = [
+            item.name for item in faults.snapshot().faults if is_own(item.name, item.usage.owner)
+        ]
+        for name in own:
+            with suppress(FaultNotFound):
+                request = faults_pb2.DeleteFaultRequest(name=name)
+                self._changes.record("DeleteFault", request, partial(faults.delete, name))
+        faults.forget_removed(lambda fault: is_own(fault.name, fault.owner))
+        return len(own)
 
 
-def _shared_effect(rpc: str, request: Any) -> str:
-    """Return what a request would do to the other tests, or "" if it is allowed."""
-    effects = {
-        **dict.fromkeys(
-            ("Reset", "LoadScenario", "RestoreSnapshot"),
-            "replace state that other tests and the cluster share",
-        ),
-        "ClearFaults": "remove the faults of other tests",
-        "ClearCalls": "remove the calls of other tests",
-    }
-    if rpc == "CheckFaults" and request.forget:
-        return "forget which faults of other tests have fired"
-    if rpc == "ReleaseBarrier" and not request.barrier:
-        return "release the barriers of other tests"
-    if rpc == "ClearMounts" and not (request.node_id or request.volume_id):
-        return "remove the mount records of other tests"
-    return effects.get(rpc, "")
+def _is_published(attachment: Attachment) -> bool:
+    return not (is_out_of_band(attachment.tags) or is_declared(attachment.tags))
+
+
+def _kept_notices(kept: list[Disk | Attachment]) -> Iterator[str]:
+    for item in kept:
+        if isinstance(item, Disk):
+            yield f"disk {quoted(item.id)} is still in use, so it was not removed"
+        elif not _is_published(item):  # The CO detaches what it has published.
+            disk, node = quoted(item.disk), quoted(item.instance)
+            yield f"disk {disk} is still in use on node {node}, so it was not detached"

@@ -1,4 +1,4 @@
-"""The Journal RPCs that check a whole test run for spec violations and leaked resources."""
+"""The RPCs that check a whole test for spec violations, leaked resources and unfired faults."""
 
 from __future__ import annotations
 
@@ -10,8 +10,13 @@ from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
 from mockdriver.control.messages import message
+from mockdriver.control.name_warnings import drop_joined_nodes
+from mockdriver.control.session_scope import Session, fault_owner, lost_calls
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
+from mockdriver.control.v1 import faults_pb2
 from mockdriver.control.v1 import journal_pb2 as pb
+from mockdriver.journal.journal import RESTART_STRIDE, Journal
+from mockdriver.journal.summary import SummaryRecord
 from mockdriver.journal.violations import (
     PRESETS,
     Deviation,
@@ -40,8 +45,30 @@ class VerdictRpcs:
         self._runtime = state.runtime
         self._state = state
 
+    def CheckFaults(
+        self,
+        request: faults_pb2.CheckFaultsRequest,
+        caller: CallContext,
+        session: Session | None = None,
+    ) -> faults_pb2.CheckFaultsResponse:
+        state = self._state
+        unfired = state.faults.check_unfired(forget=request.forget, added_only=request.added_only)
+        drop_joined_nodes(state)
+        nodes = [] if request.added_only else list(state.awaited_nodes)
+        if request.forget:
+            state.awaited_nodes.clear()
+        if session is not None:
+            unfired = [
+                item for item in unfired if fault_owner(item.name, item.owner) == session.name
+            ]
+            nodes = [warning for warning in nodes if warning in session.name_warnings]
+        return faults_pb2.CheckFaultsResponse(
+            warnings=[*(fault.warning for fault in unfired), *nodes],
+            unfired=[message(faults_pb2.UnfiredFault, fault) for fault in unfired],
+        )
+
     def VerifyRules(
-        self, request: pb.VerifyRulesRequest, caller: CallContext
+        self, request: pb.VerifyRulesRequest, caller: CallContext, session: Session | None = None
     ) -> pb.VerifyRulesResponse:
         tallies, calls = self._journal.violations()
         tallies += self._optional_findings(_enabled(request))
@@ -49,7 +76,11 @@ class VerdictRpcs:
             tallies += self._state.checks.rules.due_unstages()
         gap = ""
         if after := validate(Mark, request.after, "after"):
-            tallies, gap = self._findings_since(after, tallies)
+            earlier = lost_calls(
+                self._state, session if session and session.mark <= after else None
+            )
+            tallies = self._findings_since(after, [*tallies, *earlier.findings])
+            gap = self._missing_findings(request, earlier)
             calls = min(calls, max(0, self._journal.sequence - after))
         findings = reported_findings(request, tallies)
         occurrences = (message(pb.Occurrence, item, name=item.rule) for item in findings)
@@ -64,7 +95,7 @@ class VerdictRpcs:
             warnings=[
                 *map(str, hazards),
                 *([gap] if gap else []),
-                *([] if self._has_calls() else ["no calls were checked"]),
+                *([] if self._has_calls(session) else ["no calls were checked"]),
             ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
@@ -73,7 +104,7 @@ class VerdictRpcs:
         )
 
     def ExpectNoLeaks(
-        self, request: pb.ExpectNoLeaksRequest, caller: CallContext
+        self, request: pb.ExpectNoLeaksRequest, caller: CallContext, session: Session | None = None
     ) -> pb.ExpectNoLeaksResponse:
         ignore = _keywords(request, "ignore", "kind", KINDS)
         after = validate(Mark, request.after, "after") or self._journal.cleared_through
@@ -86,7 +117,7 @@ class VerdictRpcs:
             lines.append(f"and {plural(len(leaks) - len(lines), 'more leak')}")
         if reason := self._missing_evidence(after, also):
             lines.append(f"leaks cannot be ruled out: {reason}")
-        warnings = [] if self._has_calls() or leaks else ["no calls were checked for leaks"]
+        warnings = [] if self._has_calls(session) or leaks else ["no calls were checked for leaks"]
         if {*KINDS} <= ignore:
             warnings.append("every kind of resource is ignored, so no leak can be found")
         if running:
@@ -103,18 +134,31 @@ class VerdictRpcs:
             in_flight=sorted(running)[:MAX_LISTED_LEAKS],
         )
 
-    def _has_calls(self) -> bool:
-        """Return whether this process or an earlier one served a call since the last clearing."""
-        return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
+    def _has_calls(self, session: Session | None) -> bool:
+        """Return whether any process served a call since the last clearing, and in the session."""
+        if session is not None and session.run_id == self._runtime.id:
+            return self._journal.sequence > max(session.mark, 0)
+        return bool(self._journal.violations()[1] or lost_calls(self._state, session).rpcs)
 
-    def _findings_since(self, mark: int, tallies: list[Violations]) -> tuple[list[Violations], str]:
-        """Return each finding about a later call, and why some may be missing, or ""."""
-        latest, gap = self._journal.latest_findings.copy(), self._journal.outside_window(mark)
+    def _missing_findings(self, request: pb.VerifyRulesRequest, earlier: SummaryRecord) -> str:
+        """Return why findings about the calls after the request's mark may be missing, or ""."""
+        journal, mark = self._journal, request.after
+        latest = journal.latest_findings.copy()
         if len(latest) == latest.maxlen and latest[0].sequence > mark:
-            gap = f"`after` covers only the latest {len(latest):,} findings"
+            return f"`after` covers only the latest {len(latest):,} findings"
+        if precedes_restart(mark, journal) and journal.cleared_through <= max(mark, 0):
+            # A state file keeps one violation of each rule, which would hide a later one.
+            kept = reported_findings(request, earlier.findings)
+            if not earlier.lost_findings and all(item.sequence > mark for item in kept):
+                return ""
+        return journal.outside_window(mark)
+
+    def _findings_since(self, mark: int, tallies: list[Violations]) -> list[Violations]:
+        """Return each finding about a later call."""
+        latest = self._journal.latest_findings.copy()
         # Only `tallies` has the findings that later calls can still withdraw.
         found = (item._replace(times=1) for item in (*latest, *tallies) if item.sequence > mark)
-        return sorted(dict.fromkeys(found), key=lambda item: item.sequence), gap
+        return sorted(dict.fromkeys(found), key=lambda item: item.sequence)
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:
@@ -160,6 +204,11 @@ class VerdictRpcs:
         if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
             return ""
         return self._journal.outside_window(after)
+
+
+def precedes_restart(mark: int, journal: Journal) -> bool:
+    """Return whether the journal starts at a restart that came after a mark."""
+    return journal.window_start % RESTART_STRIDE == 0 and max(mark, 0) < journal.window_start
 
 
 def reported_findings(

@@ -85,6 +85,15 @@ def write_file(directory: Path, name: str, record: object) -> None:
         file.truncate()
 
 
+def store_rule_history(state: ServerState) -> None:
+    """Call this before an out-of-band change to the cloud or the mounts.
+
+    To save writes, the rule checks store no history that a restart can rebuild from the stored
+    resources. After such a change, the resources no longer match the responses that the CO got.
+    """
+    state.checks.rules.store()
+
+
 def read_rows(tables: Tables, records: Mapping[Key, str]) -> list[Row] | None:
     """Fill the tables from a state file, or return None if it has another version's tables."""
     rows = {}

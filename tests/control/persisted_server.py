@@ -33,7 +33,7 @@ class PersistedServer(SmallServer):
 
     def crash(self) -> Path:
         """Simulate a crash: copy the open SQLite file and its write-ahead log to a new path."""
-        copy_path = self.path.with_name(f"left-{next(self._crashes)}")
+        copy_path = self.path.with_name(f"{self.path.name}-{next(self._crashes)}")
         for suffix in ("", "-wal"):
             shutil.copyfile(f"{self.path}{suffix}", f"{copy_path}{suffix}")
         return copy_path

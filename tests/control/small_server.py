@@ -42,11 +42,15 @@ class SmallServer:
         self.server = make_server(self.loaded, self.cloud, self.runtime, DriverOverrides())
         self.control = self.server.control
 
-    def call(self, rpc: str, caller: CallContext | None = None, **fields: Any) -> Any:
+    def call(
+        self, rpc: str, caller: CallContext | None = None, session: str = "", **fields: Any
+    ) -> Any:
         """Call a control API RPC, as in `call("Cloud.Attach", instance="i-1", disk="vol")`."""
         service, _, name = rpc.partition(".")
         request = make_request(rpc, **fields)
-        return self.control.call(service, name, request, caller or CallContext(self.runtime))
+        return self.control.call(
+            service, name, request, caller or CallContext(self.runtime), session
+        )
 
     def csi(self, request: Message) -> Any:
         """Send a request to the Controller service. Raises Aborted."""

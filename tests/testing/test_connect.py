@@ -7,6 +7,7 @@ import grpc
 import pytest
 
 from mockdriver.control.v1 import state_pb2
+from mockdriver.endpoint import EndpointError
 from mockdriver.testing import ControlError, CsiError, StrictModeError, connect
 from tests.client.fake_control import fake_control
 
@@ -37,7 +38,9 @@ def resources(driver):
 
 
 def change_everything(driver):
+    before = resources(driver)
     driver.cloud.remove_eni(NODE)
+    assert len(before - resources(driver)) == 1
     driver.cloud.add_eni(NODE, 2)
     driver.cloud.AddNetworkInterface(instance=NODE, id="named")
     driver.cloud.AddDisk.begin(id="unattached").result()
@@ -48,6 +51,64 @@ def change_everything(driver):
     driver.control.faults.UpdateFault(
         fault={"name": "updated", "rpc": "Probe", "code": "ABORTED", "optional": True}
     )
+    added = {"named", "unattached", ("as-published", NODE), ("vol-filler-1", NODE), "updated"}
+    assert added <= resources(driver) - before
+
+
+def test_remove_eni_takes_an_id_or_a_count(first):
+    before = resources(first)
+    oldest, *others = first.cloud.add_eni(NODE, 5)
+
+    first.cloud.remove_eni(NODE, oldest)
+    assert resources(first) == {*before, *others}
+    first.cloud.remove_eni(NODE, 2)
+    first.cloud.remove_eni(NODE, count=2)
+    assert resources(first) == before
+
+
+def test_closed_driver_changes_nothing(first):
+    first.stop()
+
+    with pytest.raises(ValueError, match=r"CreateFault .* has ended"):
+        first.fail("Probe", code="INTERNAL")
+
+
+def test_endpoint_with_another_scheme_names_the_valid_ones():
+    with pytest.raises(EndpointError, match=r"unix://.*tcp://"):
+        connect("http://127.0.0.1:9000")
+
+
+@pytest.mark.mockdriver(serve_options=["--journal-size=1"])
+@pytest.mark.parametrize(
+    ("rpc", "fields"),
+    [
+        ("CreateSnapshot", {"name": "s", "source_volume_id": "x"}),
+        (
+            "CreateVolume",
+            {
+                "name": "c",
+                "volume_capabilities": [MOUNT],
+                "volume_content_source": {"volume": {"volume_id": "x"}},
+            },
+        ),
+        (
+            "ControllerPublishVolume",
+            {"volume_id": "x", "node_id": NODE, "volume_capability": MOUNT},
+        ),
+    ],
+)
+def test_teardown_keeps_what_a_running_call_names(mockdriver, first, rpc, fields):
+    first.cloud.attach(NODE, "x")
+    with mockdriver.hold(rpc) as held:
+        call = getattr(mockdriver.csi.controller, rpc).begin(**fields)
+        held.wait_for(1)
+        mockdriver.csi.identity.Probe()  # The journal drops the running call.
+
+        notices = first._session.close().notices
+
+        assert 'disk "x" is still in use, so it was not removed' in notices
+        assert (("x", NODE) in resources(mockdriver)) == ("node_id" in fields)
+    call.result()
 
 
 def test_teardown_undoes_only_its_own_changes(mockdriver, first, second):

@@ -13,10 +13,14 @@ from typing import Any
 
 import grpc
 
+from mockdriver.cloud import Attachment, Disk
+from mockdriver.cloud.sessions import Undone
 from mockdriver.cloud.store import Store
+from mockdriver.control.effects import EFFECTS, Target
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import to_dict
 from mockdriver.control.status import CODES
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.message_text import plural, truncated
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
@@ -24,25 +28,7 @@ from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
 MAX_CHANGES = 10_000
 MAX_SUMMARY_CHARACTERS = 1_000
 
-FAULT_RPCS = frozenset(
-    {"CreateFault", "UpdateFault", "EnableFault", "DeleteFault", "ClearFaults", "ReleaseBarrier"}
-)
-_STATE_RPCS = frozenset(
-    {"Reset", "ClearMounts", "RestartDriver", "AdvanceClock", "CloseSession", "RemoveLeftovers"}
-)
-_CLEARING_RPCS = frozenset({"ClearCalls", "LoadScenario", "RestoreSnapshot"})
-_COUNTS = {
-    "ClearFaults": "removed",
-    "Release": "released",
-    "ReleaseBarrier": "released",
-    "ClearMounts": "mounts",
-    "CloseSession": "undone",
-    "RemoveLeftovers": "undone",
-}
-"""Maps each RPC that may have no effect to the response field that reports its effect.
-
-If that field is zero or empty, no change is recorded.
-"""
+FAULT_RPCS = frozenset(rpc for rpc, effect in EFFECTS.items() if effect.target is Target.FAULTS)
 
 
 @dataclass(frozen=True, eq=False)
@@ -89,24 +75,36 @@ class ChangeLog:
                 return changes, ""
             return changes, f"{plural(self._dropped, 'older change')} dropped"
 
-    def record(self, service: str, rpc: str, request: Any, invoke: Callable[[], Any]) -> Any:
+    def record(self, rpc: str, request: Any, invoke: Callable[[], Any]) -> Any:
         """Invoke an RPC, and record it if it changes something."""
-        if rpc in _CLEARING_RPCS or (
-            rpc == "Reset" and "journal" in map(str.lower, request.parts or ["journal"])
-        ):
+        effect = EFFECTS[rpc]
+        parts = map(str.lower, getattr(request, "parts", None) or ["journal"])
+        if effect.target in (Target.JOURNAL, Target.EVERYTHING) and "journal" in parts:
             response = invoke()
             self._clear()
             return response
-        changes_cloud = service == "Cloud" and rpc in CLOUD_CHANGES
-        if not (changes_cloud or rpc in FAULT_RPCS or rpc in _STATE_RPCS):
+        if effect.target is Target.NOTHING:
             return invoke()
         change = self._begin(rpc, request)
         if getattr(request, "wait", False):
             return self._record_blocking(change, request, invoke)
         response = invoke()
-        if rpc not in _COUNTS or getattr(response, _COUNTS[rpc]):
+        if not effect.count_field or getattr(response, effect.count_field):
             self._append(self._complete(change, request, response))
         return response
+
+    def record_cleanup(self, rpc: str, undone: Undone) -> None:
+        """Record a teardown, so that only the timelines of what it has changed show it."""
+        if not undone.count:
+            return
+        state, items = self._state, undone.resources
+        change = Change(rpc, state.journal.sequence, state.runtime.now(), f"undone={undone.count}")
+        if not undone.transitions:  # They apply to the whole cloud.
+            nodes = {item.instance for item in items if not isinstance(item, Disk)}
+            volumes = {item.id for item in items if isinstance(item, Disk)}
+            volumes |= {item.disk for item in items if isinstance(item, Attachment)}
+            change = replace(change, affected_nodes=tuple(nodes), affected_volumes=tuple(volumes))
+        self._append(change)
 
     def _record_blocking(self, change: Change, request: Any, invoke: Callable[[], Any]) -> Any:
         """Invoke an RPC whose request sets `wait`, and record its change before it returns.
@@ -131,11 +129,11 @@ class ChangeLog:
         """Start a change record with the affected resources, before the RPC can remove them."""
         state = self._state
         change = Change(rpc, state.journal.sequence, state.runtime.now())
-        if rpc in ("EnableFault", "DeleteFault"):
+        if rpc in FAULT_RPCS:
             for item in state.faults.snapshot().faults:
-                if item.name == request.name:
+                if names_fault(request, item.fault):
                     return _with_fault(change, item.fault)
-        if rpc in FAULT_RPCS or rpc in _STATE_RPCS:
+        if rpc not in CLOUD_CHANGES:
             return change
         return state.cloud.inspect(lambda store: CLOUD_CHANGES[rpc](change, request, store))
 
@@ -148,8 +146,6 @@ class ChangeLog:
         fields = to_dict(request)
         if change.rpc == "EnableFault":
             fields["enabled"] = request.enabled
-        elif change.rpc in ("CloseSession", "RemoveLeftovers"):
-            fields = {"undone": response.undone}
         elif change.rpc == "AddInstance":
             disks = tuple(item.disk for item in response.attachments)
             change = replace(change, affected_volumes=disks)
@@ -184,6 +180,13 @@ class ChangeLog:
         with self._lock:
             self._changes.clear()
             self._dropped, self._newest_dropped = 0, -1
+
+
+def names_fault(request: Any, fault: FaultModel) -> bool:
+    """Return whether a request of the Faults service names this fault or its barrier."""
+    if barrier := getattr(request, "barrier", ""):
+        return bool(barrier == fault.hold)
+    return getattr(getattr(request, "fault", request), "name", "") == fault.name
 
 
 def _with_fault(change: Change, fault: Any) -> Change:

@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from enum import IntEnum
 
 from mockdriver.control.diagnostics.call_index import CallIndex, IndexedCall
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change
 from mockdriver.control.diagnostics.timeline import Event
+from mockdriver.control.session_scope import Session
+from mockdriver.faults.pattern import Pattern
 from mockdriver.journal.entry import parse_message
+from mockdriver.validation.id_fields import NODE
 
 MAX_RELEVANT = 3
 """How many volumes, and how many nodes, are chosen."""
 
+MAX_OWN_CALLS = 50
+
 _WORD_SEPARATORS = re.compile(r"""[\s'"`\\,:;()\[\]{}<>=]+""")
+_NEAREST_CALLS = re.compile(r"; nearest: .*(\n  #.*)*")
+"""The end of an assertion's message, which can quote the calls of any test."""
 
 
 class _Rank(IntEnum):
@@ -26,6 +33,10 @@ class _Rank(IntEnum):
     NAMED = 3
 
 
+_Ranks = dict[str, tuple[_Rank, int]]
+"""The highest rank of each ID, and the position of the last event with that rank."""
+
+
 def choose_timelines(
     events: Iterable[Event], index: CallIndex, failure: str
 ) -> tuple[list[str], list[str]]:
@@ -34,9 +45,60 @@ def choose_timelines(
     Those that the `failure` message names come first, then those with a violation, a warning, an
     error or a fault. If none qualifies, the most recently used are chosen.
     """
-    named = _named_ids(index, failure)
-    volumes: dict[str, tuple[_Rank, int]] = {}
-    nodes: dict[str, tuple[_Rank, int]] = {}
+    volumes, nodes = _rank_all(events, _named_ids(index, failure))
+    suspects = _highest(volumes, _Rank.FAILED), _highest(nodes, _Rank.FAILED)
+    if any(suspects):
+        return suspects
+    return (_highest(volumes, _Rank.USED), []) if volumes else ([], _highest(nodes, _Rank.USED))
+
+
+def choose_own(
+    events: Sequence[Event], index: CallIndex, failure: str, session: Session
+) -> tuple[list[str], list[str], list[IndexedCall]] | None:
+    """Return the relevant volumes, nodes and calls of one test on a shared server.
+
+    What the test's requests or its `failure` name comes first. The volumes of the other calls that
+    its faults and queries select come next. Returns None if nothing shows which calls are its own.
+    """
+    named = _named_ids(index, _NEAREST_CALLS.sub("", failure))
+    all_volumes, all_nodes = _rank_all(events, named)
+    volumes = {id: rank for id, rank in all_volumes.items() if id in named}
+    nodes = {id: rank for id, rank in all_nodes.items() if id in named}
+    ids_by_name = {name: [id] for id, name in index.names.items()} | index.sources
+    unused = _Rank.USED, -1
+    for kind, name in session.ids.copy():
+        if not Pattern(name).is_exact:
+            continue
+        if kind == NODE:
+            nodes[name] = all_nodes.get(name, unused)
+        else:
+            volumes |= {id: all_volumes.get(id, unused) for id in ids_by_name.get(name, [name])}
+    filters = list(session.filters())
+    if not (volumes or nodes or filters or session.fault_names):
+        return None
+    calls = [
+        call
+        for call in events
+        if isinstance(call, IndexedCall)
+        if not volumes.keys().isdisjoint(call.volumes)
+        or not session.fault_names.isdisjoint(call.entry.faults)
+        or any(item.matches(call.entry) for item in filters)
+    ]
+    more_volumes, more_nodes = _rank_all(calls, named)
+    return (
+        _first(_highest(volumes, _Rank.USED) + _highest(more_volumes, _Rank.USED)),
+        _first(_highest(nodes, _Rank.USED) + _highest(more_nodes, _Rank.FAILED)),
+        calls,
+    )
+
+
+def _first(ids: list[str]) -> list[str]:
+    return list(dict.fromkeys(ids))[:MAX_RELEVANT]
+
+
+def _rank_all(events: Iterable[Event], named: set[str]) -> tuple[_Ranks, _Ranks]:
+    volumes: _Ranks = {}
+    nodes: _Ranks = {}
     for position, event in enumerate(events):
         if isinstance(event, Change) and event.rpc in FAULT_RPCS:
             continue  # A fault's volume and node are patterns.
@@ -48,10 +110,7 @@ def choose_timelines(
             if id:
                 current = (_Rank.NAMED if id in named else rank, position)
                 ranks[id] = max(ranks.get(id, current), current)
-    suspects = _highest(volumes, _Rank.FAILED), _highest(nodes, _Rank.FAILED)
-    if any(suspects):
-        return suspects
-    return (_highest(volumes, _Rank.USED), []) if volumes else ([], _highest(nodes, _Rank.USED))
+    return volumes, nodes
 
 
 def _named_ids(index: CallIndex, failure: str) -> set[str]:
@@ -89,7 +148,7 @@ def _call_rank(call: IndexedCall) -> _Rank:
     return _Rank.FAILED if call.failed or not entry.ended or entry.faults else _Rank.USED
 
 
-def _highest(ranks: Mapping[str, tuple[_Rank, int]], lowest: _Rank) -> list[str]:
+def _highest(ranks: _Ranks, lowest: _Rank) -> list[str]:
     """Return the IDs with the highest ranks. Among equal ranks, later events come first."""
     ids = [id for id, (rank, _) in ranks.items() if rank >= lowest]
     return sorted(ids, key=ranks.__getitem__, reverse=True)[:MAX_RELEVANT]

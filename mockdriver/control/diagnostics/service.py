@@ -28,7 +28,7 @@ from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.presets import Preset
 from mockdriver.control.diagnostics.problems import group_problems, problems_by_node
-from mockdriver.control.diagnostics.relevance import choose_timelines
+from mockdriver.control.diagnostics.relevance import MAX_OWN_CALLS, choose_own, choose_timelines
 from mockdriver.control.diagnostics.shown_names import (
     Search,
     claim_of,
@@ -40,6 +40,7 @@ from mockdriver.control.diagnostics.volumes import search_volumes
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import is_in_cloud, known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
+from mockdriver.control.session_scope import Session
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
 from mockdriver.control.v1 import diagnostics_pb2 as pb
@@ -113,7 +114,10 @@ class DiagnosticsService:
         )
 
     def ChooseTimelines(
-        self, request: pb.ChooseTimelinesRequest, caller: CallContext
+        self,
+        request: pb.ChooseTimelinesRequest,
+        caller: CallContext,
+        session: Session | None = None,
     ) -> pb.ChooseTimelinesResponse:
         after = max(0, validate(Mark, request.after, "after"))
         changes, _ = self._changes.view(after)
@@ -122,6 +126,13 @@ class DiagnosticsService:
         entries = [entry for entry in entries if entry.sequence > after or "Snapshot" in entry.rpc]
         index = self._indexer.index(entries, changes)
         events = Selection(index.since(after), "", "", self._type_of).events(changes)
+        if session and (own := choose_own(events, index, request.failure, session)):
+            volumes, nodes, calls = own
+            entries = [call.entry for call in calls]
+            listed = journal_pb2.ListCallsResponse(
+                calls=newest_calls(entries, MAX_OWN_CALLS, self._runtime), total=len(calls)
+            )
+            return pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes, own_calls=listed)
         shown = (item for item in events if isinstance(item, Change) or not item.is_routine_polling)
         volumes, nodes = choose_timelines(shown, index, request.failure)
         return pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes)
