@@ -74,3 +74,18 @@ func TestListsHaveEveryPage(t *testing.T) {
 	equal(t, len(driver.Disks(t)), 1001)
 	equal(t, len(driver.Attachments(t, nil)), 1001)
 }
+
+func TestOverlappingConnectedTestsRestoreTheTransitions(t *testing.T) {
+	server, held := mockdriver.Reuse(t, threeZones...), mockdriver.Fields{"attach": "held"}
+	before := control(t, server, "Cloud/GetTransitions", "{}")
+
+	record(t, func(last testing.TB) {
+		record(t, func(first testing.TB) {
+			mockdriver.Connect(first, server.Endpoint).SetTransitions(first, held)
+			mockdriver.Connect(last, server.Endpoint).SetTransitions(last, held)
+		})
+		equal(t, control(t, server, "Cloud/GetTransitions", "{}")["attach"], "held")
+	})
+
+	equal(t, control(t, server, "Cloud/GetTransitions", "{}"), before)
+}

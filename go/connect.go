@@ -3,7 +3,9 @@ package mockdriver
 import (
 	"context"
 	"fmt"
+	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,17 +27,12 @@ const (
 	retryPause     = 100 * time.Millisecond
 )
 
-var (
-	hostAndPort = regexp.MustCompile(`^[^/]+:\d+$`)
-	// repeatable matches the methods that are safe to send twice.
-	repeatable = regexp.MustCompile(`^` + controlPackage +
-		`\w+/(Get|List|Count|Expect|Verify|Check|Wait|DeleteFault|CloseSession|RemoveLeftovers)`)
-)
+var hostAndPort = regexp.MustCompile(`^[^/]+:\d+$`)
 
 // session is one test's use of a shared server. mockdriver/control/sessions.py has its rules.
 type session struct {
 	Name, Token string
-	Mark        int64 `json:"mark,string"`
+	Repeatable  []string // the RPCs that are safe to send twice; a 0.6.0 server names none
 
 	lost atomic.Bool // whether the last wait for the server has failed
 }
@@ -108,7 +105,9 @@ func (server *server) invoke(
 	if server.session == nil {
 		return attempt()
 	}
-	if repeatable.MatchString(method) {
+	// Only queries have a timeout, so a wait also outlasts the restart of a 0.6.0 server.
+	isListed := slices.Contains(server.session.Repeatable, path.Base(method))
+	if strings.HasPrefix(method, controlPackage) && (isListed || requestedWait(request) > 0) {
 		return server.session.retry(attempt)
 	}
 	// Another request is sent only once, when the server is back.

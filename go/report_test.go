@@ -1,13 +1,13 @@
 package mockdriver_test
 
 import (
+	"strings"
 	"testing"
 
 	"example.com/mockdriver"
 )
 
-func TestFailureReportsTheTimelineCallsAndLogOfThisTest(t *testing.T) {
-	t.Setenv("MOCKDRIVER_CTL_OUTPUT", "json")
+func TestFailureReportsTheCallsOfThisTestOnce(t *testing.T) {
 	passed := record(t, func(t testing.TB) {
 		driver := mockdriver.Reuse(t, threeZones...)
 		driver.Call(t, "csi.v1.Identity/GetPluginInfo", "{}")
@@ -16,16 +16,30 @@ func TestFailureReportsTheTimelineCallsAndLogOfThisTest(t *testing.T) {
 		driver := mockdriver.Reuse(t, threeZones...)
 		defer driver.Conn.Close()
 		driver.Attach(t, "i-b", "vol-unrelated")
+		driver.Call(t, "csi.v1.Identity/Probe", "{}")
 		driver.SetSlots(t, "t", 1)
 		publish(t, driver, "vol-shared", "i-a")
 	})
 
 	equal(t, passed.output, "")
 	failed.expectFailure(
-		"timeline of volume vol-shared", "vol-shared on i-a -> RESOURCE_EXHAUSTED", "timeline of node i-a",
-		"calls of mockdriver:", "NUMBER", "ControllerPublishVolume",
-		"log of mockdriver:", "ControllerPublishVolume RESOURCE_EXHAUSTED")
-	failed.expectNoOutput("vol-unrelated", "GetPluginInfo", "shutting down")
+		"timeline of volume vol-shared", "vol-shared on i-a -> RESOURCE_EXHAUSTED", "SINGLE_NODE_WRITER",
+		"calls of mockdriver:", "Probe -> OK")
+	equal(t, strings.Count(failed.output, "RESOURCE_EXHAUSTED"), 1)
+	failed.expectNoOutput("vol-unrelated", "GetPluginInfo", "log of mockdriver")
+}
+
+func TestConnectedFailureReportsOnlyItsOwnVolume(t *testing.T) {
+	server := mockdriver.Reuse(t, threeZones...)
+	failed := record(t, func(t testing.TB) {
+		driver := mockdriver.ConnectStrict(t, server.Endpoint)
+		driver.Attach(t, "i-a", "vol-own")
+		driver.AddFault(t, "DeleteVolume", mockdriver.Fields{"code": "INTERNAL"})
+		server.Attach(t, "i-b", "vol-other")
+	})
+
+	failed.expectFailure("never fired", "added at report_test.go:", "timeline of volume vol-own")
+	failed.expectNoOutput("vol-other")
 }
 
 func TestFailureReportsTheVolumeThatAnAssertionNames(t *testing.T) {

@@ -31,6 +31,8 @@ func (driver *Driver) LoadScenario(t testing.TB, scenario string) {
 		content, err := os.ReadFile(scenario)
 		check(t, err)
 		request = Fields{"yaml": string(content)}
+		// The server gets only the content, so its messages cannot name the file.
+		t.Logf("loading the scenario %s", scenario)
 	}
 	driver.control(t, "State/LoadScenario", request)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,8 @@ type faultCheck struct {
 	added     map[string][]string // the names of faults, by the running test that added them
 	begun     map[string]bool     // the running tests that have called BeginTest
 	postponed map[string]bool     // the names of unfired faults that subtests left to the owner
+
+	lines sync.Map // the user's line that added each fault, by name
 }
 
 type faultKey struct {
@@ -48,6 +51,7 @@ type unfiredFault struct {
 
 // checkFaultsAtEnd makes the test the driver's owner, unless it has one.
 func (driver *Driver) checkFaultsAtEnd(t testing.TB) {
+	t.Helper()
 	if driver.faultCheck() != nil {
 		return
 	}
@@ -68,6 +72,7 @@ func (driver *Driver) checkFaultsAtEnd(t testing.TB) {
 
 // checkOwnFaultsAtEnd makes a test check and remove the faults that it and its subtests add.
 func (driver *Driver) checkOwnFaultsAtEnd(t testing.TB) {
+	t.Helper()
 	state, test := driver.faultCheck(), t.Name()
 	if state == nil || !state.begin(test) {
 		return
@@ -95,6 +100,7 @@ func (driver *Driver) trackFaults(t testing.TB, method, request string, response
 	switch {
 	case state == nil:
 	case method == controlPackage+"Faults/CreateFault":
+		state.lines.Store(fmt.Sprint(response["name"]), usersLine())
 		if isFirst := state.add(t.Name(), fmt.Sprint(response["name"])); isFirst {
 			t.Cleanup(func() { t.Helper(); driver.endSubtest(t, state) })
 		}
@@ -131,12 +137,33 @@ func (driver *Driver) reportUnfired(t testing.TB, checked checkedFaults, selects
 		if selects(fault) {
 			if _, seen := reportedFaults.LoadOrStore(faultKey{driver, fault.Number}, true); !seen {
 				reportedFaults.Store(faultKey{driver, warning}, true)
-				warnings = append(warnings, warning)
+				warnings = append(warnings, warning+driver.addedAt(fault.Name))
 			}
 		}
 	}
 	if !endedEarly(t) {
 		driver.warn(t, warnings...)
+	}
+}
+
+// addedAt returns the end of a fault's warning. Ginkgo cannot locate a failure in a cleanup.
+func (driver *Driver) addedAt(fault string) string {
+	if state := driver.faultCheck(); state != nil {
+		if line, found := state.lines.Load(fault); found {
+			return fmt.Sprintf(" (added at %s)", line)
+		}
+	}
+	return ""
+}
+
+// usersLine returns the file and line of the innermost caller outside this module.
+func usersLine() string {
+	_, own, _, _ := runtime.Caller(0)
+	for depth := 1; ; depth++ {
+		_, file, line, _ := runtime.Caller(depth)
+		if filepath.Dir(file) != filepath.Dir(own) || strings.HasSuffix(file, "_test.go") {
+			return fmt.Sprintf("%s:%d", filepath.Base(file), line)
+		}
 	}
 }
 

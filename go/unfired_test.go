@@ -84,7 +84,7 @@ func TestOverlappingTestsKeepEachOthersCallsAndFaults(t *testing.T) {
 			driver.ExpectCalls(t, "GetPluginInfo", nil, mockdriver.Exactly(1))
 		})
 		equal(t, first.output, "")
-		equal(t, strings.Contains(second.output, "Probe OK"), true)
+		equal(t, strings.Contains(second.output, "Probe -> OK"), true)
 		equal(t, strings.Contains(second.output, "GetPluginInfo"), false)
 		t.Logf("%s", second.output)
 	})

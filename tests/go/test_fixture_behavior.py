@@ -28,8 +28,8 @@ class Row(NamedTuple):
 
 REPORT = Row(
     "fail",
-    (r"timeline of volume \S+ \(pvc-1\)", "calls of", "CreateVolume", "log of"),
-    (r"timeline of volume \S+ \(pvc-2\)", "Identity/Probe", "Probe OK"),
+    (r"timeline of volume \S+ \(pvc-1\)", "calls of", "CreateVolume"),
+    (r"timeline of volume \S+ \(pvc-2\)", "Probe", "log of"),
 )
 IGNORED_SETTING = Row("fail", ("strict mode", "provider_capabilities: has no effect"))
 TABLE = {
@@ -55,7 +55,7 @@ TABLE = {
     "connect_without_control_api": Row("fail", ("(has no|cannot reach mockdriver's) control API",)),
     "connected_failure": Row(
         "fail",
-        ("filled: 11", "Reset would replace state", "calls of", "NodeGetInfo"),
+        ("filled: 11", "Reset would replace state", "timeline of node", "NodeGetInfo"),
         ("CreateVolume", "log of", "never fired"),
     ),
     "after_connected_failure": Row("pass", ("slots: 12 calls: 1",)),

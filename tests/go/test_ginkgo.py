@@ -42,12 +42,13 @@ def test_only_a_failed_spec_prints_a_report_and_only_of_its_own_calls(module):
     assert failed.keys() == FAILURES.keys(), result.stdout
     assert [name for name, text in FAILURES.items() if text not in failed[name]["Message"]] == []
     assert [name for name, spec in specs.items() if spec["State"] == "skipped"] == ["skipped"]
-    assert {name for name, text in output.items() if "calls of mockdriver" in text} == {*FAILURES}
-    assert "Probe OK" in output["gomega"]
+    assert {name for name, text in output.items() if " -> " in text} == {*FAILURES}
+    assert "Probe -> OK" in output["gomega"]
     assert "timeline of volume vol-shared" in output["leak"]
     assert "timeline of volume vol-own" in output["own"]
     for earlier in ("vol-before", "GetPluginInfo", "vol-bystander"):
         assert [name for name in FAILURES if earlier in output[name]] == []
+    assert "added at failures_test.go:" in failed["unfired"]["Message"]
     assert "Probe" not in output["leak"]
     assert Path(failed["own"]["Location"]["FileName"]).name == "failures_test.go"
 

@@ -26,7 +26,7 @@ def test_only_the_failed_test_prints_a_report(module):
 
     assert output.count("calls of mockdriver") == 1
     report = output.partition("calls of mockdriver")[2]
-    assert "GetPluginCapabilities OK" in report
+    assert "GetPluginCapabilities -> OK" in report
     assert "GetPluginInfo" not in report
     assert "--- PASS: TestDiskIsNotAttached" in output
 
