@@ -22,11 +22,10 @@ from mockdriver.client import (
     Timeline,
 )
 from mockdriver.client.control_client import DEADLINE_SECONDS, Clock, Cloud, LeakKind
-from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.marks import Numbering
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.rpc import Connection, open_channel, reconnect
+from mockdriver.client.rpc import open_channel, reconnect
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import state_pb2
 from mockdriver.deprecated import Attribute, with_attributes
@@ -273,10 +272,11 @@ class Driver(ServerProcess):
 
     def _query_unfired(self, *, added_only: bool = False) -> list[str]:
         """Return the warnings about unfired faults, even if the server has crashed."""
-        # Use a separate connection, because the test may have closed `self.control`.
-        connection = Connection(self.control_endpoint, _FLUSH_SECONDS, ControlError)
-        with connection.channel, suppress(ControlError):
-            return list(Faults(connection).CheckFaults(added_only=added_only).warnings)
+        self._forget_closed_clients()
+        # A channel that the test has closed raises ValueError.
+        with suppress(ControlError, ValueError):
+            check = self.control.faults.CheckFaults.within(_FLUSH_SECONDS)
+            return list(check(added_only=added_only).warnings)
         with suppress(OSError, ValueError):  # See state/evidence.py.
             return list(json.loads((self._directory / "evidence/faults").read_bytes())["warnings"])
         return []
@@ -289,11 +289,13 @@ class Driver(ServerProcess):
 
     def _check_scenario(self) -> None:
         """Report the warnings about the scenario that the test starts with."""
-        reporter = self.control.warnings
         with suppress(ControlError):  # `serve_options` can move the control API.
             server = self.control.state.GetServer()
-            reporter.notify(server.scenario_notices)
-            reporter.report(server.scenario_warnings)
+            self._report_scenario(server.scenario_notices, server.scenario_warnings)
+
+    def _report_scenario(self, notices: Sequence[str], warnings: Sequence[str]) -> None:
+        self.control.warnings.notify([self._source.with_path(text) for text in notices])
+        self.control.warnings.report([self._source.with_path(text) for text in warnings])
 
     def _end_test(self) -> None:
         """Clear the faults, which releases any held calls. Raises ControlError."""
@@ -327,9 +329,13 @@ class Driver(ServerProcess):
         Raises ControlError with the validation errors if the scenario is invalid.
         """
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
-        response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
+        try:
+            response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
+        except ControlError as error:
+            error.message = source.with_path(error.message)
+            raise
         self._source = source
-        self.control.warnings.check(response)
+        self._report_scenario(response.notices, response.warnings)
 
     def remove_leftovers(self) -> None:
         """Remove what connected tests have left behind, for example because they were killed.

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -37,6 +39,12 @@ class ScenarioSource(NamedTuple):
 
     def __str__(self) -> str:
         return self.name or (str(self.file) if self.file else "inline")
+
+    def with_path(self, message: str) -> str:
+        """Name the file in a message of a server that has received only its content."""
+        if self.file is None:
+            return message
+        return re.sub(r"(?m)(?:^|(?<=: ))scenario(?=:\d)", lambda _: str(self.file), message)
 
 
 def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioSource:
@@ -103,6 +111,7 @@ class ServeOptions(TypedDict, total=False):
     """Turn warnings into failures. Defaults to the MOCKDRIVER_STRICT environment variable."""
 
 
+_SWITCHES = ("dashboard", "own_control_socket", "strict")
 _PASS_THROUGH = (
     "attach_limit",
     "driver_name",
@@ -135,22 +144,42 @@ def _overridden(options: ServeOptions) -> Iterator[str]:
     """Yield a warning for each option whose flag has another value in `serve_options`."""
     for name, value in options.items():
         text = flag_value(options.get("serve_options", ()), f"--{name.replace('_', '-')}")
-        if name in _PASS_THROUGH and text and str(value) not in (text, f"{text}.0"):
-            yield ignored(name, value)
+        with suppress(TypeError):  # The server reports an invalid flag.
+            if name in _PASS_THROUGH and text and _validated(name, text) != value:
+                yield ignored(name, value)
 
 
 def _validated(name: str, value: object) -> object:
-    from pydantic import ValidationError  # noqa: PLC0415 - slow, and most tests set no option
-
-    if isinstance(value, Mapping) and name == "capabilities":
-        value = {key: item for key, item in value.items() if item is not None}
-    elif isinstance(value, Iterable) and name in ("nodes", "serve_options"):
+    if name in _SWITCHES:
+        return _switch(name, value)
+    if name == "capabilities" and isinstance(value, Mapping):
+        return {f"{key}": _switch(key, item) for key, item in value.items() if item is not None}
+    if name == "serve_options" and value == "":
+        return []
+    if name in ("nodes", "serve_options") and isinstance(value, Iterable):
         items = [value] if isinstance(value, str) else value
         value = [os.fspath(item) if isinstance(item, os.PathLike) else item for item in items]
+    from pydantic import ValidationError  # noqa: PLC0415 - slow, and most tests set no option
+
     try:
         return _adapter(name).validate_python(value)
     except ValidationError as error:
-        raise TypeError(f"invalid option {name}={value!r}: {error.errors()[0]['msg']}") from None
+        problem = error.errors()[0]["msg"]
+    if name in _PASS_THROUGH:  # The server gets a string, so a Path or a UUID works too.
+        with suppress(ValidationError):
+            return _adapter(name).validate_python(str(value))
+    raise TypeError(f"invalid option {name}={value!r}: {problem}")
+
+
+def _switch(name: str, value: object) -> object:
+    """Convert a word such as "off" to a boolean. Any other value counts by its truth."""
+    if not (value and isinstance(value, str)):
+        # Of the false values, only False itself exempts a driver from --mockdriver-strict.
+        return value if name == "strict" and value == "" else bool(value)
+    with suppress(ValueError):
+        return _adapter("strict").validate_python(value)
+    WarningReporter().notify([f"{name}={value!r} is not a boolean, so it counts as true"])
+    return True
 
 
 @cache
@@ -167,7 +196,7 @@ def chosen_scenario(scenario: Scenario | None, options: ServeOptions) -> Scenari
     if scenario is None:
         default = "empty-nodes" if flag_value(flags, "--attach-limit") else DEFAULT_SCENARIO
         return in_flags or default
-    if in_flags not in ("", str(scenario)):
+    if in_flags and Path(in_flags).absolute() != Path(str(scenario)).absolute():
         WarningReporter(options.get("strict")).report([ignored("--scenario", in_flags)])
     return scenario
 

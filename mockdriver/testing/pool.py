@@ -49,6 +49,8 @@ class Pool:
                     try:
                         if error.error in _SCENARIO_ERRORS:
                             driver.load(source)  # Callers expect the error of LoadScenario.
+                    except ControlError as refusal:
+                        raise refusal from None
                     finally:
                         driver._discard()
                 else:

@@ -65,11 +65,30 @@ def test_fixture_options_are_converted_and_copied():
 
 
 @pytest.mark.parametrize(
-    ("name", "value"), [("strict", "maybe"), ("capabilities", ["ONLINE"]), ("seed", 1.5)]
+    ("name", "value"), [("node_mounts", "maybe"), ("capabilities", ["ONLINE"]), ("seed", 1.5)]
 )
 def test_invalid_fixture_option_is_named(name, value):
     with pytest.raises(TypeError, match=f"invalid option {name}="):
         known_options({name: value})
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "expected"),
+    [
+        ("strict", "", ""),
+        ("dashboard", "", False),
+        ("own_control_socket", "separate", True),
+        (
+            "capabilities",
+            {"ONLINE": "", "GET_CAPACITY": 2},
+            {"ONLINE": False, "GET_CAPACITY": True},
+        ),
+        ("serve_options", "", []),
+        ("node", Path("i-1"), "i-1"),
+    ],
+)
+def test_fixture_option_accepts_loosely_typed_values(name, value, expected):
+    assert known_options({name: value}) == {name: expected}
 
 
 def test_scenario_in_serve_options_applies_or_warns():
