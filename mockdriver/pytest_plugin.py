@@ -11,11 +11,14 @@ PYTEST_DONT_REWRITE: this module has no assertions for pytest to rewrite.
 
 from __future__ import annotations
 
+import inspect
 import logging
 import sys
-from collections.abc import Generator, Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from collections.abc import Generator, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from traceback import walk_stack
+from types import TracebackType
 from typing import TYPE_CHECKING, Any, Unpack
 
 import pytest
@@ -159,7 +162,24 @@ def _has_scenario_parameter(request: pytest.FixtureRequest) -> bool:
         return False
     # A user's fixture that overrides `mockdriver` gets the same parameter, and may read it.
     _, *overrides = request.node._fixtureinfo.name2fixturedefs[MARKER]
-    return not any("request" in fixture.argnames for fixture in overrides)
+    readers = [fixture.func for fixture in overrides if "request" in fixture.argnames]
+    if readers and not any(map(_mentions_param, readers)):
+        _notify(
+            f"the parameter {request.param!r} does not select the scenario, because your "
+            f"`{MARKER}` fixture takes `request`; call `{MARKER}.load(request.param)` there"
+        )
+    return not readers
+
+
+def _mentions_param(function: Any) -> bool:
+    code = inspect.unwrap(function).__code__
+    return "param" in (*code.co_names, *code.co_consts)
+
+
+def _notify(notice: str) -> None:
+    from mockdriver.client.warning_reporter import WarningReporter
+
+    WarningReporter().notify([notice])
 
 
 def _marker_options(item: pytest.Item) -> dict[str, Any]:
@@ -177,32 +197,33 @@ def _marker_options(item: pytest.Item) -> dict[str, Any]:
 
 
 def _report_discarded_capabilities(item: pytest.Item) -> None:
-    from mockdriver.client.warning_reporter import WarningReporter
-
     settings = [marker.kwargs.get("capabilities") for marker in item.iter_markers(MARKER)]
     names = [set(setting) for setting in settings if isinstance(setting, Mapping)]
     if names and (discarded := set.union(*names) - names[0]):
         notice = "capabilities: the closest marker replaces the outer marker's, and omits"
-        WarningReporter().notify([f"{notice} {', '.join(sorted(discarded))}"])
+        _notify(f"{notice} {', '.join(sorted(discarded))}")
 
 
 def _report_unread_markers(item: pytest.Item) -> None:
-    """Warn about the options in a test's markers that none of its drivers has received."""
+    """Report the options in a test's markers that none of its drivers seems to have received.
+
+    This is only a notice, because any fixture or hook can read a marker.
+    """
     factories = [factory for factory in item.stash.get(_FACTORIES, []) if factory.used]
+    if not factories and _used_drivers(item):  # The user's own fixture has started the driver.
+        return
+    given = {name for factory in factories for name in factory._given}
     unread = set()
     for node, marker in item.iter_markers_with_node(MARKER):
-        # A marked module or class may also have tests that need no driver.
-        if node is item or factories:
+        # A marked module or class may also have tests that need no driver, or another scenario.
+        if node is item or (factories and "scenario" not in given):
             options = dict(zip(["scenario"], marker.args, strict=False)) | dict(marker.kwargs)
             unread |= {name for name, value in options.items() if value is not None}
-    if unread := unread.difference(["strict"], *(factory._given for factory in factories)):
-        from mockdriver.client.warning_reporter import WarningReporter
-
-        warning = (
+    if unread := unread.difference(["strict"], given):
+        _notify(
             f"@pytest.mark.{MARKER} sets {', '.join(sorted(unread))}, but only the `mockdriver` "
             "fixture reads the marker, and this test does not use it"
         )
-        WarningReporter(_marker_options(item).get("strict")).report([warning])
 
 
 @pytest.hookimpl(wrapper=True)
@@ -221,9 +242,13 @@ class _WarningCollector(logging.Handler):
         self.pending: dict[str, bool] = {}
         """The warnings since the last test report. The value says whether strict mode fails the
         test for the warning. It is False for a notice, and for a client with `strict=False`."""
+        self.lines: dict[Path, int] = {}
+        """The line of each file that was running at the first warning that can fail the test."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
+        can_fail = self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
+        if can_fail and not self.lines:
+            self.lines = {Path(frame.f_code.co_filename): line for frame, line in walk_stack(None)}
 
 
 _COLLECTOR = pytest.StashKey[_WarningCollector]()
@@ -236,6 +261,7 @@ def _add_warnings(item: pytest.Item, report: pytest.TestReport) -> None:
     """Move the pending warnings to a report, and fail it in strict mode."""
     collector = item.config.stash[_COLLECTOR]
     warnings, collector.pending = collector.pending, {}
+    line, collector.lines = collector.lines.get(item.path), {}
     if not warnings:
         return
     lines = list(warnings)[:_MAX_WARNINGS_PER_REPORT]
@@ -245,7 +271,8 @@ def _add_warnings(item: pytest.Item, report: pytest.TestReport) -> None:
     setattr(report, _REPORT_ATTRIBUTE, lines)
     if report.passed and any(warnings.values()) and _is_strict(item):
         report.outcome = "failed"
-        report.longrepr = "\n  ".join(["mockdriver warnings are errors in strict mode:", *lines])
+        heading = f"{_location(item, line)}: mockdriver warnings are errors in strict mode:"
+        report.longrepr = "\n  ".join([heading, *lines])
 
 
 def _is_strict(item: pytest.Item) -> bool:
@@ -269,35 +296,86 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 
 # ----------------------------------------------------------------------------------------- reports
 
+_CLIENT_MODULES = ("mockdriver.client.", "mockdriver.testing.")
+_RUNNER_MODULES = ("_pytest.", "pluggy.", "contextlib", "mockdriver.")
+
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Add pending warnings to a test report. A failed test also gets each driver's diagnostics."""
+    is_from_fixture = False
+    if call.excinfo and not item.config.getoption("fulltrace", False):
+        is_from_fixture = _hide_own_frames(call.excinfo.value)
     report = yield
+    if call.excinfo and is_from_fixture and report.failed:
+        lines = [f"E   {line}" for line in call.excinfo.exconly().splitlines()]
+        report.longrepr = "\n".join([f"{_location(item)}: in {item.name}", *lines])
     _add_warnings(item, report)
     if not report.passed:
         item.stash[_ENDED_EARLY] = True
-    # If mockdriver.testing.driver was never imported, the test cannot have used a driver.
-    if report.failed and "mockdriver.testing.driver" in sys.modules:
+    if report.failed and (drivers := _used_drivers(item)):
         from mockdriver.testing.report import sections
 
         failure = call.excinfo.exconly() if call.excinfo else str(report.longrepr)
-        for driver in _used_drivers(item):
-            report.sections += sections(driver, failure)
+        fixtures = ""
+        with suppress(Exception):  # A fixture's value often holds the ID of the test's volume.
+            fixtures = repr(list(getattr(item, "funcargs", {}).values()))
+        report.sections[:0] = [
+            section for driver in drivers for section in sections(driver, failure, fixtures)
+        ]
     if report.when == "teardown" and _FACTORIES in item.stash:
         # Items live until the session ends, so drop their references to the drivers.
         del item.stash[_FACTORIES]
     return report
 
 
-def _used_drivers(item: pytest.Item) -> Iterable[Driver]:
+def _location(item: pytest.Item, line: int | None = None) -> str:
+    path, first_line, _ = item.location
+    return f"{path}:{line or (first_line or 0) + 1}"
+
+
+def _hide_own_frames(error: BaseException) -> bool:
+    """End the traceback of a client's error, and those of its causes, at the user's line.
+
+    Returns True if there is no such line, because one of this plugin's fixtures raised the error.
+    """
+    chain = [error]
+    while (cause := chain[-1].__cause__ or chain[-1].__context__) and cause not in chain:
+        chain.append(cause)
+    is_from_fixture = False
+    for item in filter(_is_deliberate, chain):
+        entry, last_of_user = item.__traceback__, None
+        while entry and not _module(entry).startswith(_CLIENT_MODULES):
+            if not _module(entry).startswith(_RUNNER_MODULES):
+                last_of_user = entry
+            entry = entry.tb_next
+        if entry and last_of_user:
+            last_of_user.tb_next = None
+        elif entry and item is error:
+            is_from_fixture = True
+    return is_from_fixture
+
+
+def _is_deliberate(error: BaseException) -> bool:
+    """Return whether the client raises errors of this type. Others would be its own bugs."""
+    built_in = (TypeError, ValueError, LookupError, FileNotFoundError)
+    return type(error) in built_in or type(error).__module__.startswith("mockdriver.")
+
+
+def _module(entry: TracebackType) -> str:
+    return str(entry.tb_frame.f_globals.get("__name__"))
+
+
+def _used_drivers(item: pytest.Item) -> list[Driver]:
     """Return the drivers that a test got from any fixture, including user-defined fixtures."""
+    if "mockdriver.testing.driver" not in sys.modules:
+        return []
     from mockdriver.testing.driver import Driver
 
     arguments: Mapping[str, object] = getattr(item, "funcargs", {})
     used = [value for value in arguments.values() if isinstance(value, Driver)]
     for factory in item.stash.get(_FACTORIES, []):
         used += factory.used
-    return dict.fromkeys(used)
+    return list(dict.fromkeys(used))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC
 
 from mockdriver.client.control_rpcs import Diagnostics
@@ -15,7 +15,7 @@ forward_names(globals())
 
 _MAX_FAILURE_CHARACTERS = 100_000
 _LABELS = {"change": "out-of-band", "fault": "fault"}
-_INDENT = " " * 27
+INDENT = " " * 27
 
 
 class Timeline:
@@ -40,12 +40,14 @@ class Timeline:
         return bool(self.events)
 
     def __str__(self) -> str:
-        return "\n".join(map(printable, self._lines()))
+        return "\n".join(map(printable, self._lines(event_lines)))
 
     def __repr__(self) -> str:
         return f"<timeline of {printable(self.original.title)}>"
 
-    def _lines(self) -> Iterator[str]:
+    def _lines(
+        self, lines_of: Callable[[diagnostics_pb2.TimelineEvent], Iterable[str]]
+    ) -> Iterator[str]:
         timeline = self.original
         yield f"timeline of {timeline.title}"
         if timeline.incomplete:
@@ -53,7 +55,7 @@ class Timeline:
         if older := timeline.total - len(self.events):
             yield f"(older events omitted: {older})"
         for event in self.events:
-            yield from _event_lines(event)
+            yield from lines_of(event)
         if not self.events:
             yield "no events"
         if timeline.hidden:
@@ -68,7 +70,7 @@ def missing_events(timeline: diagnostics_pb2.Timeline, limit: int) -> list[str]:
     return [f"the timeline of {timeline.title} is incomplete: {text}" for text in reasons if text]
 
 
-def _event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
+def event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
     call = event.call
     time = event.time.ToDatetime(tzinfo=UTC).time().isoformat("milliseconds")
     label = _LABELS.get(event.kind, f"call {call.sequence}")
@@ -76,16 +78,30 @@ def _event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
     yield f"{time}  {label:11}  {event.rpc} {event.summary}{duration}".rstrip()
     notes = (("fault", call.faults), ("spec violation", call.notes), ("warning", call.warnings))
     for heading, texts in notes:
-        yield from (f"{_INDENT}{heading}: {text}" for text in texts)
+        yield from (f"{INDENT}{heading}: {text}" for text in texts)
 
 
 def relevant_timelines(
     diagnostics: Diagnostics, failure: str, *, after: int = 0, limit: int = 0
 ) -> list[Timeline]:
     """Return the timelines that the server chooses to explain the message `failure`."""
+    return chosen_timelines(diagnostics, choose(diagnostics, failure, after), after, limit)
+
+
+def choose(
+    diagnostics: Diagnostics, failure: str, after: int = 0
+) -> diagnostics_pb2.ChooseTimelinesResponse:
     # A message can quote large values, and characters that protobuf cannot encode.
     text = failure[:_MAX_FAILURE_CHARACTERS].encode(errors="replace").decode()
-    chosen = diagnostics.ChooseTimelines(failure=text, after=after)
+    return diagnostics.ChooseTimelines(failure=text, after=after)
+
+
+def chosen_timelines(
+    diagnostics: Diagnostics,
+    chosen: diagnostics_pb2.ChooseTimelinesResponse,
+    after: int = 0,
+    limit: int = 0,
+) -> list[Timeline]:
     get = diagnostics.GetTimeline
     return [
         *(Timeline(get(volume_id=id, after=after, limit=limit)) for id in chosen.volume_ids),

@@ -2,64 +2,126 @@
 
 from __future__ import annotations
 
-from mockdriver.client import Call, ControlError
-from mockdriver.client.timeline import relevant_timelines
-from mockdriver.message_text import truncated
+import json
+import re
+from collections.abc import Iterable, Iterator
+
+from mockdriver.client import Call, ControlClient, ControlError, Timeline
+from mockdriver.client.timeline import INDENT, choose, chosen_timelines, event_lines
+from mockdriver.control.v1 import diagnostics_pb2, journal_pb2
+from mockdriver.message_text import printable, truncated
 from mockdriver.testing.connected import ConnectedDriver
 from mockdriver.testing.driver import Driver
 
 MAX_CALLS = 50
+MAX_OTHER_CALLS = 10
 MAX_TIMELINE_EVENTS = 30
 MAX_LINE = 500
 MAX_LOG_CHARACTERS = 10_000
 _DEADLINE_SECONDS = 5.0
 """Keeps a hung driver from blocking the report."""
 
+_LOGGED_CALL = re.compile(r'\S+ \w+ [A-Z_]+ [\d.]+ms |{"time":"[^"]*","call":|gRPCCall: ')
 
-def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
-    """Return each section's title and text.
 
-    `failure` is the test's failure message, which is used to select the relevant timelines.
+def sections(driver: Driver, failure: str = "", fixtures: str = "") -> list[tuple[str, str]]:
+    """Return the title and text of each section that is not empty.
+
+    `failure` is the test's failure message, which is used to select the relevant timelines. On a
+    shared server, so is `fixtures`, a description of the test's arguments.
     """
-    timelines = _timelines(driver, failure)
-    has_log = not isinstance(driver, ConnectedDriver)
-    return [
-        *([(f"timelines of {driver!r}", timelines)] if timelines else []),
-        (f"calls of {driver!r}", _calls(driver)),
-        *([(f"log of {driver!r}", _tail(driver.log))] if has_log else []),
-    ]
+    if isinstance(driver, ConnectedDriver):
+        failure += f"\n{fixtures}"
+    report = _Report()
+    if driver.is_running:
+        # Use a separate client, because the test may have closed `driver.control`.
+        try:
+            with driver._new_client(_DEADLINE_SECONDS) as control:
+                report.read(control, failure)
+        except ControlError as error:
+            report.texts["calls"] = f"cannot read the journal: {error}"
+    else:
+        report.texts["calls"] = f"unavailable: the driver exited with code {driver.exit_code}"
+    if not isinstance(driver, ConnectedDriver):
+        report.texts["log"] = _tail(_without_last_calls(driver.log, report.ended_calls))
+    return [(f"{name} of {driver!r}", text) for name, text in report.texts.items() if text]
 
 
-def _timelines(driver: Driver, failure: str) -> str:
-    """Return the timelines, or "" if the driver is unreachable, which `_calls` reports."""
-    if not driver.is_running:
-        return ""
-    try:
-        with driver._new_client(_DEADLINE_SECONDS) as control:
-            timelines = relevant_timelines(control.diagnostics, failure, limit=MAX_TIMELINE_EVENTS)
-    except ControlError:
-        return ""
-    return "\n".join(map(_truncate, "\n\n".join(map(str, timelines)).splitlines()))
+class _Report:
+    """Formats timelines and calls, and shows each event only once."""
+
+    def __init__(self) -> None:
+        self.texts: dict[str, str] = {}
+        self.ended_calls = 0
+        self._shown: set[object] = set()
+        self._last_fields: dict[tuple[str, ...], str] = {}
+
+    def read(self, control: ControlClient, failure: str) -> None:
+        chosen = choose(control.diagnostics, failure)
+        timelines = chosen_timelines(control.diagnostics, chosen, limit=MAX_TIMELINE_EVENTS)
+        self.texts["timelines"] = "\n\n".join(filter(None, map(self._timeline, timelines)))
+        if chosen.HasField("own_calls"):
+            self.texts["calls"] = self._calls(chosen.own_calls)
+            if any(call.code != "OK" for call in chosen.own_calls.calls):
+                return
+            # The cause may be a volume that the test has never named.
+            errors = journal_pb2.CallFilter(code="!OK")
+            failed = control.journal.ListCalls(filter=errors, limit=MAX_OTHER_CALLS)
+            self.texts["failed calls, possibly from other tests,"] = self._calls(failed)
+        else:
+            listed = control.journal.ListCalls(limit=MAX_CALLS)
+            self.texts["calls"] = self._calls(listed)
+            self.ended_calls = listed.total - sum(call.code == "RUNNING" for call in listed.calls)
+
+    def _timeline(self, timeline: Timeline) -> str:
+        repeated = sum(_key(event) in self._shown for event in timeline.events)
+        if repeated and repeated == len(timeline.events):
+            return ""
+        lines = list(timeline._lines(self._event_lines))
+        if repeated:
+            lines.append(f"(events shown above: {repeated})")
+        self._shown.update(map(_key, timeline.events))
+        return _join(lines)
+
+    def _event_lines(self, event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
+        """Add the fields that the event's summary lacks, unless a retry only repeats them."""
+        if _key(event) in self._shown:
+            return
+        yield from event_lines(event)
+        call = Call(event.call)
+        for side, fields in (("request", call.request), ("response", call.response)):
+            rest = {name: fields[name] for name in fields if name not in ("volume_id", "node_id")}
+            text = json.dumps(rest, ensure_ascii=False, separators=(",", ":"), sort_keys=True)
+            key = event.rpc, event.volume_id, event.node_id, side
+            if rest and self._last_fields.get(key) != text:
+                self._last_fields[key] = text
+                yield f"{INDENT}{side}: {text}"
+
+    def _calls(self, listed: journal_pb2.ListCallsResponse) -> str:
+        lines = [str(Call(call)) for call in listed.calls if call.sequence not in self._shown]
+        self._shown.update(call.sequence for call in listed.calls)
+        if lines and (older := listed.total - len(listed.calls)):
+            lines.insert(0, f"(older calls omitted: {older})")
+        return _join(lines)
 
 
-def _calls(driver: Driver) -> str:
-    if not driver.is_running:
-        return f"unavailable: the driver exited with code {driver.exit_code}"
-    # Use a separate client, because the test may have closed `driver.control`.
-    try:
-        with driver._new_client(_DEADLINE_SECONDS) as control:
-            response = control.journal.ListCalls(limit=MAX_CALLS)
-    except ControlError as error:
-        return f"cannot read the journal: {error}"
-    calls = [Call(call) for call in response.calls]
-    older = response.total - len(calls)
-    lines = [f"(older calls omitted: {older})"] if older > 0 else []
-    lines += [_truncate(str(call)) for call in calls]
-    return "\n".join(lines) or "none"
+def _key(event: diagnostics_pb2.TimelineEvent) -> object:
+    return event.call.sequence or (event.time.ToNanoseconds(), event.rpc, event.summary)
 
 
-def _truncate(line: str) -> str:
-    return truncated(line, MAX_LINE, "…({} characters)")
+def _join(lines: Iterable[str]) -> str:
+    return "\n".join(truncated(printable(line), MAX_LINE, "…({} characters)") for line in lines)
+
+
+def _without_last_calls(log: str, count: int) -> str:
+    """Drop the lines of the journal's calls. Those from before a restart or a reset stay."""
+    kept = []
+    for line in reversed(log.splitlines()):
+        if count and _LOGGED_CALL.match(line):
+            count -= 1
+        else:
+            kept.append(line)
+    return "\n".join(reversed(kept))
 
 
 def _tail(log: str) -> str:

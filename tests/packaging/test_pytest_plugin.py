@@ -70,8 +70,8 @@ def test_fixtures_work_in_a_user_project(python: Path, options: list[str], tmp_p
     )
 
     assert "1 failed, 6 passed" in result.stdout, result.stdout + result.stderr
-    assert "calls of <mockdriver kep-6011-example at unix:" in result.stdout
-    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in result.stdout
+    assert "timelines of <mockdriver kep-6011-example at unix:" in result.stdout
+    assert "NodeGetInfo on i-worker-1 -> OK" in result.stdout
 
 
 def test_wheel_requires_pytest_only_in_the_pytest_extra(wheel: Path) -> None:

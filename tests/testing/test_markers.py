@@ -13,10 +13,10 @@ def run(pytester):
     return run
 
 
-def test_unread_marker_fails_a_strict_test(run):
+def test_unread_marker_causes_only_a_notice(run):
     result = run("""
         import pytest
-        pytestmark = pytest.mark.mockdriver("three-zones", strict=True)
+        pytestmark = pytest.mark.mockdriver("three-zones", node="i-a", strict=True)
 
         def test_factory(mockdriver_factory):
             mockdriver_factory()
@@ -35,8 +35,11 @@ def test_unread_marker_fails_a_strict_test(run):
             request.getfixturevalue("mockdriver")
     """)
 
-    result.assert_outcomes(passed=3, failed=2)
-    result.stdout.fnmatch_lines(["*mockdriver sets scenario, but*", "*mockdriver sets seed, but*"])
+    result.assert_outcomes(passed=5)
+    result.stdout.no_fnmatch_line("*with_a_scenario*")
+    result.stdout.fnmatch_lines(
+        ["*notice: *sets node, scenario, but*", "*notice: *sets seed, but*"]
+    )
 
 
 def test_indirect_parameter_selects_the_scenario_unless_an_override_reads_it(run):
@@ -57,6 +60,23 @@ def test_indirect_parameter_selects_the_scenario_unless_an_override_reads_it(run
             def test_default(self, mockdriver):
                 assert mockdriver.csi.node.NodeGetInfo().node_id == "i-worker-1"
     """).assert_outcomes(passed=2)
+
+
+def test_override_that_ignores_the_indirect_parameter_causes_a_notice(run):
+    result = run("""
+        import pytest
+
+        @pytest.fixture
+        def mockdriver(mockdriver, request):
+            return mockdriver
+
+        @pytest.mark.parametrize("mockdriver", ["three-zones"], indirect=True)
+        def test_it(mockdriver):
+            pass
+    """)
+
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["*notice: the parameter 'three-zones' does not select*"])
 
 
 def test_notices_are_shown_without_failing_a_strict_test(run):

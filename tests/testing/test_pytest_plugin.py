@@ -205,7 +205,7 @@ def test_failure_report_shows_the_timeline_of_the_volume_that_the_error_names(
     assert "timeline of volume vol-bystander" not in output
 
 
-def test_failure_report_includes_calls_and_log_of_each_driver(pytester: Pytester) -> None:
+def test_failure_report_includes_the_calls_of_each_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         def test_before(mockdriver):
             mockdriver.csi.identity.GetPluginInfo()
@@ -219,10 +219,9 @@ def test_failure_report_includes_calls_and_log_of_each_driver(pytester: Pytester
 
     output = failure_output(pytester)
 
-    assert output.count("- calls of <mockdriver kep-6011-example at unix:") == 2
-    assert output.count("- log of <mockdriver kep-6011-example at unix:") == 2
-    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in output
-    assert "NodeGetInfo OK" in output
+    assert output.count(" of <mockdriver kep-6011-example at unix:") == 2
+    assert "NodeGetInfo on i-worker-1 -> OK" in output
+    assert 'response: {"accessible' in output
     assert "GetPluginCapabilities {} -> OK" in output
     assert "GetPluginInfo" not in output  # that call belongs to test_before
 
@@ -241,7 +240,7 @@ def test_teardown_failure_report_includes_the_calls(pytester: Pytester) -> None:
             pass
     """)
 
-    assert "NodeGetInfo at node i-worker-1 {} -> OK" in failure_output(pytester)
+    assert "NodeGetInfo on i-worker-1 -> OK" in failure_output(pytester)
 
 
 def test_failure_report_shows_exit_code_and_log_of_a_dead_driver(pytester: Pytester) -> None:

@@ -1,0 +1,99 @@
+"""A failure report starts with the test's own line, error and calls."""
+
+from contextlib import suppress
+
+import pytest
+
+from mockdriver.testing import CallsNotAsExpected, CsiError, connect
+from mockdriver.testing.report import sections
+
+PUBLISH, NODE = "ControllerPublishVolume", "i-worker-1"
+MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
+
+
+def publish(server, volume):
+    with suppress(CsiError):
+        server.csi.controller.ControllerPublishVolume(
+            volume_id=volume, node_id=NODE, volume_capability=MOUNT
+        )
+
+
+@pytest.mark.parametrize("clue", ["fault", "pattern", "query", "disk", "fixture"])
+def test_connected_report_starts_with_the_tests_own_volume(mockdriver, clue):
+    with connect(mockdriver.endpoint) as driver:
+        (driver if clue == "disk" else mockdriver).cloud.AddDisk(id="mine")
+        if volume := {"fault": "mine", "pattern": "mi*"}.get(clue):
+            driver.fail(PUBLISH, request={"volume_id": volume}, code="INTERNAL")
+        publish(mockdriver, "mine")
+        for number in range(4):
+            with connect(mockdriver.endpoint) as other:
+                other.cloud.AddDisk(id=f"other-{number}")
+                other.fail(PUBLISH, request={"volume_id": f"other-{number}"}, code="INTERNAL")
+                publish(mockdriver, f"other-{number}")
+        failure = "timed out"
+        if clue == "query":
+            with pytest.raises(CallsNotAsExpected) as raised:
+                driver.calls(PUBLISH, request={"volume_id": "mine"}).expect(exactly=2)
+            failure = str(raised.value)
+
+    (_, own), *others = sections(driver, failure, "['mine']" if clue == "fixture" else "")
+
+    assert own.startswith("timeline of volume mine")
+    assert "other-" not in own
+    assert "CloseSession" not in own or clue == "disk"
+    assert ["other tests" in title for title, _ in others] == ([] if volume else [True])
+
+
+def test_report_shows_each_call_once_and_no_empty_section(mockdriver):
+    mockdriver.clear_log()
+    assert sections(mockdriver) == []
+    mockdriver.csi.identity.Probe()
+    mockdriver.reset("journal")
+    mockdriver.cloud.AddDisk(id="mine")
+    mockdriver.cloud.fill(NODE)
+    publish(mockdriver, "mine")
+
+    (_, timelines), (_, log) = sections(mockdriver)
+
+    assert (timelines + log).count(PUBLISH) == 1
+    assert "SINGLE_NODE_WRITER" in timelines
+    assert "Probe OK" in log
+
+
+@pytest.mark.slow
+def test_failure_is_located_in_the_test_and_names_the_scenario_file(pytester):
+    pytester.makefile(".yaml", typo="clouds: {}")
+    pytester.makepyfile(
+        test_it="""
+        import pytest
+
+        def test_assertion(mockdriver):
+            mockdriver.calls("Probe").expect(at_least=1)
+
+        def test_cause(mockdriver):
+            try:
+                mockdriver.csi.controller.DeleteVolume()
+            finally:
+                raise RuntimeError
+
+        def test_warning(mockdriver):
+            mockdriver.calls(node_id="")
+
+        @pytest.mark.mockdriver("typo.yaml")
+        def test_scenario(mockdriver):
+            pass
+    """
+    )
+
+    result = pytester.runpytest("--mockdriver-strict", "-p", "no:hypothesispytest")
+
+    result.stdout.fnmatch_lines(
+        [
+            "test_it.py:15: in test_scenario",
+            "E *typo.yaml:1:1*",
+            "test_it.py:4: CallsNotAsExpected",
+            "test_it.py:8: CsiError",
+            "test_it.py:13: mockdriver warnings are errors*",
+        ]
+    )
+    result.stdout.no_fnmatch_line("*mockdriver/*.py:*")
