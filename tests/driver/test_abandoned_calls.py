@@ -3,6 +3,9 @@
 Each race runs in one thread: the later call runs inside a method that the abandoned call passes.
 """
 
+from contextlib import ExitStack
+from unittest.mock import Mock
+
 import pytest
 
 from mockdriver.cloud import API_NAMES
@@ -160,6 +163,20 @@ def test_create_does_not_return_what_the_cloud_is_deleting(co, kind):
 
     assert result.code == "ABORTED"
     co.assert_blameless()
+
+
+def test_create_does_not_return_a_volume_whose_deletion_ends_during_the_lookup(co, monkeypatch):
+    co.create_resource("Volume")
+    deletion, find_disks = ExitStack(), co.driver.client.find_disks
+    deletion.enter_context(co.driver.deleting([co.fields["volume_id"]], Mock()))
+
+    def find_and_end_the_deletion(*args):
+        with deletion:
+            return find_disks(*args)
+
+    monkeypatch.setattr(co.driver.client, "find_disks", find_and_end_the_deletion)
+
+    assert co.send("CreateVolume").code == "ABORTED"
 
 
 @pytest.mark.parametrize("serial", [False, True])
