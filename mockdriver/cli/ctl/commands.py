@@ -171,7 +171,7 @@ def fail(session: Session, args: Args) -> None:
 
     Lowercase names, such as `attach`, select cloud APIs.
 
-    To remove a fault, find its name with `ctl faults`, and run `ctl call DeleteFault NAME`.
+    To remove a fault, find its name with `ctl faults`, and run `ctl faults remove NAME`.
     `ctl reset faults` removes all that you added, and restores those of the scenario.
     """
     if args and args[0].islower() and "=" not in args[0]:
@@ -190,7 +190,7 @@ def _quote_reply_value(arg: str) -> str:
     return arg
 
 
-@subcommand("[NAME]", rpc="GetFault")
+@subcommand("[NAME | remove NAME...]", "ctl faults remove fault-1", rpc="GetFault")
 @click.option(
     "--check",
     is_flag=True,
@@ -198,12 +198,17 @@ def _quote_reply_value(arg: str) -> str:
     "end of a test to start over.",
 )
 def faults(session: Session, args: Args, check: bool) -> None:
-    """List faults in matching order, or show one fault.
+    """List faults in matching order, or show or remove one.
 
-    `ctl call DeleteFault NAME` removes a fault, and `ctl call ClearFaults` removes all of them.
+    Removing a fault releases the calls that it holds. `ctl call ClearFaults` removes all faults.
     """
     if check:
         call_and_print(session, "CheckFaults", args)
+    elif args and args[0] == "remove":
+        if len(args) == 1:
+            raise click.UsageError("missing argument NAME; `ctl faults` lists the names")
+        for name in args[1:]:
+            call_and_print(session, "DeleteFault", [f"name={name}"])
     elif args:
         call_and_print(session, "GetFault", args)
     else:
@@ -226,7 +231,7 @@ def release(session: Session, args: Args) -> None:
     """Release held calls and finish held transitions.
 
     With an RPC or barrier name, only the calls at that barrier are released. The fault stays
-    active and holds later calls too; `ctl call DeleteFault NAME` removes it.
+    active and holds later calls too; `ctl faults remove NAME` removes it.
     """
     calls = call_rpc(session, "ReleaseBarrier", args)["released"]
     transitions = 0 if args else call_rpc(session, "Release", ())["released"]
@@ -274,7 +279,9 @@ def timeline(session: Session, args: Args) -> None:
     """Show what happened to a volume or a node.
 
     Lists its calls with their faults, violations and warnings, and the out-of-band changes between
-    them. Successful polling calls are hidden. Times are in UTC.
+    them. Successful polling calls are hidden, except lookups. Times are in UTC.
+
+    You can also name a volume by its PVC, and shorten a GCP or Azure ID to its last segment.
     """
     method = session.rpc("GetTimeline")
     request = read_request(session, "GetTimeline", args)

@@ -183,7 +183,8 @@ def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
     options = OPTIONS | _OPTIONS_BY_COMMAND.get(f"{noun} {verb}", {})
     option_names = {part.partition("=")[0] for part in rest}
     has_old_option = any(options.get(option, option) != option for option in option_names)
-    if name in current and not has_verb and (name == "call" or not has_old_option):
+    has_old_verb = has_verb and [*args[:2]] != ["faults", "remove"]
+    if name in current and not has_old_verb and (name == "call" or not has_old_option):
         return []
 
     values, fields = _parse(rest, options | _UNCHANGED_OPTIONS)

@@ -332,5 +332,5 @@ def _ids(session: Session, method: Method, field: str, prefix: str) -> list[str]
     query = {"id": f"{prefix}*", "page_size": 200}
     known = lists[0].request_type.DESCRIPTOR.fields_by_name
     response = lists[0](**{name: value for name, value in query.items() if name in known})
-    [items] = [value for field, value in response.ListFields() if is_repeated(field)][:1] or [[]]
+    items: Any = next((value for field, value in response.ListFields() if is_repeated(field)), [])
     return [getattr(item, "id", "") or item.name for item in items]

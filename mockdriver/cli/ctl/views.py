@@ -246,6 +246,11 @@ def _filled(response: Data) -> None:
         _line("the instance was already full")
 
 
+def _node_info(response: Data) -> None:
+    limit = response["max_volumes_per_node"] or "0 (no limit)"
+    _generic_view({**response, "max_volumes_per_node": limit})
+
+
 def _power_state(instance: Data) -> None:
     _line(f"instance {instance['id']} is {instance['state']}")
 
@@ -318,7 +323,7 @@ def _fault_row(fault: Data) -> Row:
 
 def _faults(response: Data) -> None:
     if response["faults"]:
-        headings = ["NAME", "TARGET", "STATE", "MATCHED", "ACTED", "SETTINGS"]
+        headings = ["NAME", "TARGET", "STATE", "MATCHED", "FIRED", "SETTINGS"]
         table(headings, map(_fault_row, response["faults"]))
     else:
         _hint("no faults")
@@ -335,28 +340,25 @@ def remaining_hold(fault: Data) -> None:
         selective = fault["calls"] or "probability" in fault
         effect = "may hold later calls" if selective else "will hold the next matching call"
         _hint(f"barrier {fault['hold']} {effect} too")
-        _hint(
-            f"to stop holding calls: mockdriver ctl call DeleteFault {shlex.quote(fault['name'])}"
-        )
+        _hint(f"to stop holding calls: mockdriver ctl faults remove {shlex.quote(fault['name'])}")
 
 
 # ------------------------------------------------------------------------------------------ calls
 
-_HEADINGS = ["NUMBER", "START", "LATENCY", "RPC", "NODE", "CODE", "FAULTS", "REQUEST, ERROR"]
+_HEADINGS = ["NUMBER", "START", "LATENCY", "RPC", "NODE", "CODE", "FAULTS", "ERROR, REQUEST"]
 _STREAM_WIDTHS = [6, 12, 10, 25, 12, 18, 6, 0]
 
 
 def _call_row(call: Data) -> Row:
-    # List IDs and other scalar fields before nested messages.
-    request = call.get("request", {})
-    names = sorted(request, key=lambda name: isinstance(request[name], Mapping))
-    details = [_text({name: request[name]}) for name in names if name != "node_id"]
-    if call["message"]:
-        details.append(f"-> {call['message']}")
+    # A terminal truncates the line, so problems come first, then IDs, and nested messages last.
+    details = [f"[{call['message']}]"] if call["message"] else []
     if call["timed_out"]:
         details.append("[client timed out]")
     details += [f"[spec violation: {item}]" for item in call["notes"]]
     details += [f"[warning: {item}]" for item in call["warnings"]]
+    request = call.get("request", {})
+    names = sorted(request, key=lambda name: isinstance(request[name], Mapping))
+    details += [_text({name: request[name]}) for name in names if name != "node_id"]
     return [
         str(call["sequence"]),
         call.get("start", "")[11:23],
@@ -445,6 +447,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "Attach": _attachment,
     "ChangeInstance": _instance,
     "CheckFaults": lambda response: None,
+    "ControllerGetNodeInfo": _node_info,
     "Detach": _detached,
     "Reset": lambda response: _hint("done"),
     "ExpectCalls": _expectation,
@@ -453,6 +456,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ExportScenario": _file,
     "FillInstance": _filled,
     "GetInstance": _instance,
+    "GetNodeInfo": _node_info,
     "GetScenario": _file,
     "ListCalls": _calls,
     "ListInstances": _instances,

@@ -184,10 +184,10 @@ def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
     assert result.lines == [
         (
             "NUMBER  START         LATENCY  RPC                      NODE  CODE       FAULTS  "
-            "REQUEST, ERROR"
+            "ERROR, REQUEST"
         ),
-        f"7       {start}   OK         slow    {details} {violation}",
-        f"8       {start}   NOT_FOUND  slow    {details} -> no volume\\nof that name {violation}",
+        f"7       {start}   OK         slow    {violation} {details}",
+        f"8       {start}   NOT_FOUND  slow    [no volume\\nof that name] {violation} {details}",
     ]
     assert result.stderr.splitlines() == [
         "showing the newest 2 of 5 calls; use limit=N for more",

@@ -118,11 +118,36 @@ def test_faults_command_lists_each_faults_state_and_counters(server):
     probe(server)
 
     assert run_ok(server, "faults").lines == [
-        "NAME  TARGET  STATE      MATCHED  ACTED  SETTINGS",
+        "NAME  TARGET  STATE      MATCHED  FIRED  SETTINGS",
         "once  Probe   exhausted  1        1      times=1 delay=1ms",
         "busy  attach  active     0        0      error=Throttled",
         "quit  Probe   disabled   0        0      exit=0",
     ]
+
+
+def test_faults_remove_deletes_the_named_faults_without_a_warning(server):
+    for name in "a", "b", "kept":
+        run_ok(server, "fail", "Probe", f"name={name}", "code=INTERNAL")
+
+    removed = run_ok(server, "--strict", "faults", "remove", "a", "b")
+
+    assert removed.stderr == "done\ndone\n"
+    assert [line.split()[0] for line in run_ok(server, "faults").lines] == ["NAME", "kept"]
+
+
+@pytest.mark.parametrize(
+    ("names", "exit_code", "message"), [([], 2, "missing argument NAME"), (["typo"], 1, "typo")]
+)
+def test_faults_remove_requires_an_existing_fault(server, names, exit_code, message):
+    result = ctl("faults", "remove", *names, "--endpoint", str(server.path))
+
+    assert result.exit_code == exit_code
+    assert message in result.stderr
+
+
+@pytest.mark.parametrize("rpc", ["ControllerGetNodeInfo", "GetNodeInfo"])
+def test_lookup_says_that_a_node_has_no_limit(server, rpc):
+    assert "max_volumes_per_node  0 (no limit)" in run_ok(server, "call", rpc, "i-unlimited").lines
 
 
 def test_volumes_command_lists_csi_names_and_attachments(server):
