@@ -40,7 +40,8 @@ def test_ctl_commands_of_an_earlier_release_give_the_recorded_results(new_driver
         done = ctl(*shlex.split(command), "-o", "json", "--endpoint", new_driver.endpoint)
 
         assert done.exit_code == recorded["exit_code"], done.stderr
-        assert done.stderr.startswith("warning: this syntax is deprecated; use: "), command
+        has_warning = done.stderr.startswith("warning: this syntax is deprecated; use: ")
+        assert has_warning != command.startswith("faults remove"), command
         if recorded["output"]:
             changed += differences(recorded["output"], done.data, command)
 
