@@ -126,6 +126,7 @@ spec:
             - --csi-address=$(CSI_ADDRESS)
             - --kube-api-qps=100
             - --kube-api-burst=200
+            - --extra-create-metadata
             - --enable-capacity
             - --capacity-ownerref-level=-1
             - --kube-api-capacity-qps=100
