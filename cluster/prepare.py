@@ -13,7 +13,7 @@ import sys
 from collections.abc import Sequence
 from enum import Flag, auto
 
-from cluster.builds import kubernetes_programs, node_images, real_node
+from cluster.builds import attacher_image, kubernetes_programs, node_images, real_node
 from cluster.builds.kubernetes_release import COMPONENTS, Release
 from cluster.programs import GATE, ProgramNotFound, Programs
 from tools import go_programs
@@ -95,6 +95,8 @@ def prepare(programs: Programs, parts: Parts, *, tools: Sequence[str] = ()) -> N
             test_images=Parts.STORAGE_SUITE in parts and programs.release is None,
             release_images=Parts.EARLIER_RELEASES in parts,
         )
+        if programs.gate:
+            attacher_image.build(programs)
 
 
 def _require_storage_suite(programs: Programs) -> None:

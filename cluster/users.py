@@ -24,6 +24,7 @@ RESIZER = "csi-resizer"
 SNAPSHOTTER = "csi-snapshotter"
 
 _NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.yaml"
+_ATTACHER_ROLE = ROOT / "deploy" / "overlays" / "own-attacher" / "rbac.yaml"
 _SNAPSHOTTER_RBAC = ROOT / "deploy" / "components" / "snapshots" / "rbac.yaml"
 
 
@@ -99,16 +100,7 @@ _ALL = "get list watch create update patch delete"
 
 SIDECAR_RULES: dict[str, list[Json]] = {
     NODE_INFO_SIDECAR: yaml.safe_load(_NODE_INFO_ROLE.read_bytes())["rules"],
-    # KEP-6011 leaves the verbs and the Events API open, so this role allows every choice.
-    "csi-attacher": [
-        rule("", "nodes persistentvolumes", "get list watch update patch"),
-        rule("storage.k8s.io", "csinodes volumeattachments", "get list watch update patch"),
-        rule("storage.k8s.io", "volumeattachments/status", "update patch"),
-        rule("storage.k8s.io", "csidrivers"),
-        rule("", "nodes/status", "patch"),  # The kubelet's own code patches labels through this.
-        rule("", "events", "get list watch create update patch"),
-        rule("events.k8s.io", "events", "get list watch create update patch"),
-    ],
+    "csi-attacher": yaml.safe_load(_ATTACHER_ROLE.read_bytes())["rules"],
     "csi-provisioner": [
         rule("", "persistentvolumes", "get list watch create patch delete"),
         rule("", "persistentvolumeclaims", "get list watch update"),

@@ -38,6 +38,7 @@ def builds(monkeypatch, tmp_path):
     monkeypatch.setattr(prepare.go_programs, "program", builds.append)
     monkeypatch.setattr(node_images, "debian_only", lambda: builds.append("debian"))
     monkeypatch.setattr(node_images, "main", lambda _, **options: builds.append(options))
+    monkeypatch.setattr(node_images, "add", builds.extend)
     return builds
 
 

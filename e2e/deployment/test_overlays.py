@@ -13,7 +13,8 @@ from e2e.deployment.workloads import Workloads
 from tests.agent.certificates import self_signed
 from tools.bootstrap import ROOT
 
-OVERLAYS = sorted(path.name for path in (ROOT / "deploy/overlays").iterdir())
+OVERLAYS = sorted({path.name for path in (ROOT / "deploy/overlays").iterdir()} - {"own-attacher"})
+"""The overlays that the earlier release has too. test_lifecycle.py installs own-attacher."""
 COMPONENTS = ["selinux", "state-claim", "tls"]
 """The components that change the controller's pod and are in no overlay."""
 
