@@ -1,13 +1,17 @@
-"""Upgrades and reinstalls the driver. The tests share one installation and run in order."""
+"""Installs, upgrades and reinstalls the driver. The tests share one cluster and run in order."""
 
 import json
+import shlex
+from pathlib import Path
 
 import pytest
 
 from cluster.builds.node_images import RELEASE_DRIVERS
 from cluster.installation import AGENT, CONTROLLER, DRIVER_NAME, Installation
 from cluster.objects.kinds import CLAIM, NODE, POD
+from cluster.services import cluster_dns
 from cluster.waiting import wait_until
+from e2e.deployment import guide
 from e2e.deployment.releases import release_image
 from e2e.deployment.workloads import Workloads
 
@@ -20,12 +24,54 @@ MANUAL_AGENT_UPDATES = {
 
 
 @pytest.fixture(scope="module")
+def environment(cluster):
+    """The nodes and the DNS of `make cluster EMPTY=1`."""
+    with (
+        cluster.driver_environment("test", driver_name=DRIVER_NAME) as environment,
+        cluster_dns(cluster.api, environment.real),
+    ):
+        environment.start_standard_nodes(["node-1", "node-2"])
+        yield environment
+
+
+@pytest.fixture
+def exports(cluster, environment):
+    """The shell commands that give the deployment guide its kubectl."""
+    if not cluster.programs.gate:
+        pytest.skip("the KEP-6011 flow needs the feature gate")
+    kubectl = Path(cluster.programs.command("kubectl")[0])
+    return [
+        f"export KUBECONFIG={shlex.quote(str(cluster.kubeconfig))}",
+        f"export PATH={shlex.quote(str(kubectl.parent))}:$PATH",
+    ]
+
+
+@pytest.fixture(scope="module")
 def installation(cluster, environment):
     return Installation(cluster, environment)
 
 
 def images(installation, app):
     return {pod["spec"]["containers"][0]["image"] for pod in installation.pods(app)}
+
+
+def test_deployment_guide_shows_the_kep_6011_flow(exports):
+    guide.follow(guide.steps("kep-6011"), exports, guide.WITH_SIDECAR)
+
+
+def test_deployment_guide_works_with_an_attacher_in_place_of_the_sidecar(cluster, exports):
+    steps = guide.steps("kep-6011")
+    edit = steps.index(guide.EDIT_SCENARIO)
+
+    guide.follow(steps[:edit], exports, guide.WITH_OWN_ATTACHER)
+
+    (pod,) = (
+        it for it in cluster.api.all(POD, "mockdriver") if CONTROLLER in it["metadata"]["name"]
+    )
+    containers = {item["name"]: item["image"] for item in pod["spec"]["containers"]}
+    guide.follow(steps[edit + 1 :], exports, guide.WITH_OWN_ATTACHER)
+    assert containers["csi-attacher"] == "csi-attacher:dev"
+    assert "node-info-sidecar" not in containers
 
 
 def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, installation, tmp_path):

@@ -1,4 +1,4 @@
-"""Follow the deployment guides, with the unmodified manifests, on the cluster that they start."""
+"""Follow the deployment guides, with the unmodified manifests, on a Kubernetes before 1.38."""
 
 import json
 import re
@@ -7,14 +7,13 @@ import signal
 import subprocess
 
 from cluster.installation import DRIVER_NAME
+from e2e.deployment import guide
 from e2e.released.clusters import start_cluster
 from tests.docs.blocks import ROOT, blocks_of
-from tests.docs.transcripts import commands_of, mismatches
 from tests.go.go_commands import go_variables
 from tools.go_toolchain import go
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
-STEPS = [block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes]
 TEST_GUIDE = blocks_of("docs/guides/test-a-deployed-driver.md")
 FULL_OVERLAY, KEP_OVERLAY = (
     block for block in blocks_of("docs/reference/manifests.md") if "cluster" in block.attributes
@@ -52,29 +51,14 @@ def port_forward_loop():
     ]
 
 
-def follow(run, blocks):
-    """Run each block in a new shell, and stop at the first one whose output differs."""
-    commands = [command.text for block in blocks for command in commands_of(block)]
-    before = [
-        *re.findall(r"^export .*", run.output(), re.MULTILINE),
-        *go_exports(),
-        f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
-        *(command for command in commands if command.startswith("ctl()")),
-    ]
-    for block in blocks:
-        script = [*before, *(port_forward_loop() if block in TEST_GUIDE else ())]
-        differences = mismatches(commands_of(block), before="\n".join(script))
-        assert not differences, "\n\n".join(differences)
+def exports(run):
+    return [*re.findall(r"^export .*", run.output(), re.MULTILINE), *go_exports()]
 
 
-def test_kep_6011_overlay_fails_with_the_documented_error(start):
-    follow(start_cluster(start, "--empty"), [KEP_OVERLAY])
-
-
-def test_full_overlay_takes_a_snapshot_after_the_documented_commands(start):
+def test_kep_6011_overlay_is_rejected_and_the_full_overlay_takes_a_snapshot(start):
     run = start_cluster(start, "--empty")
 
-    follow(run, [FULL_OVERLAY])
+    guide.follow([KEP_OVERLAY, FULL_OVERLAY], exports(run))
 
     result = run.run_script(f"cd {shlex.quote(str(ROOT))}\n{SNAPSHOT}")
     assert result.returncode == 0, result.stdout
@@ -84,10 +68,13 @@ def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start,
     run = start_cluster(start, "--empty")
 
     # To save an installation, the guide for tests runs before the scenario is replaced.
-    edit = next(index for index, block in enumerate(STEPS) if "apply -k .\n" in block.text)
+    steps = guide.steps("traditional")
+    edit = steps.index(guide.EDIT_SCENARIO)
     tests = [block for block in TEST_GUIDE if "cluster" in block.attributes]
 
-    follow(run, [*STEPS[:edit], *tests, *STEPS[edit:]])
+    guide.follow(steps[:edit], exports(run), guide.TRADITIONAL)
+    guide.follow(tests, [*exports(run), *port_forward_loop()])
+    guide.follow(steps[edit:], exports(run), guide.TRADITIONAL)
 
     objects = run.run_script(f"kubectl get {KINDS} --namespace=kube-system -o name")
     nodes = run.run_script("kubectl get nodes,csinodes -o jsonpath={..labels}{..drivers}")

@@ -35,7 +35,7 @@ from tests.docs.transcripts import (
 
 ATTRIBUTES = {
     "yaml": {"file", "invalid", "mismatches", "kubernetes", "untested", "tested-by", "from"},
-    "console": {"server", "cluster"},
+    "console": {"server", "cluster", "flow"},
     "sh": {"tested-by", "untested", "from"},
     "python": {"file"},
     "go": {"from"},

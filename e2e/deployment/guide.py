@@ -1,0 +1,44 @@
+"""Runs the commands of docs/deploy.md on a cluster, as a reader would."""
+
+import shlex
+from collections.abc import Sequence
+
+from tests.docs.blocks import ROOT, Block, blocks_of
+from tests.docs.transcripts import commands_of, mismatches
+
+_BLOCKS = blocks_of("docs/deploy.md")
+_STEPS = [block for block in _BLOCKS if "cluster" in block.attributes]
+
+WITH_SIDECAR, WITH_OWN_ATTACHER, TRADITIONAL, _SCENARIO_LINES = (
+    block.text for block in _BLOCKS if "kubernetes" in block.attributes
+)
+"""The three versions of the reader's kustomization.yaml, and the lines that add a scenario."""
+
+(EDIT_SCENARIO,) = (block for block in _STEPS if "rollout restart" in block.text)
+
+
+def steps(flow: str) -> list[Block]:
+    """Return the guide's blocks for the flow `kep-6011` or `traditional`."""
+    return [block for block in _STEPS if block.attributes.get("flow", flow) == flow]
+
+
+def follow(blocks: Sequence[Block], setup: Sequence[str], kustomization: str = "") -> None:
+    """Run each block in a new shell, and stop at the first one whose output differs.
+
+    Each shell first runs the commands in `setup`, and defines the guide's `ctl` and `NODE`.
+    """
+    definitions = [
+        f"{{ {command.text}; }} 2>/dev/null"
+        for block in _STEPS
+        for command in commands_of(block)
+        if command.text.startswith(("ctl()", "NODE="))
+    ]
+    for block in blocks:
+        text = kustomization + (_SCENARIO_LINES if block == EDIT_SCENARIO else "")
+        files = [
+            f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
+            f"echo {shlex.quote(text)} >kustomization.yaml",
+        ]
+        before = "\n".join([*setup, *files, *definitions])
+        differences = mismatches(commands_of(block), before=before)
+        assert not differences, "\n\n".join(differences)
