@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 
+import grpc
 import pytest
 from click.testing import CliRunner
 
@@ -12,20 +14,24 @@ from mockdriver.cli import main
 from mockdriver.co.calling import call
 from tests.docs.tables import codes_in, tables
 from tests.requests import CAPABILITY, publish
-from tests.waiting import wait_until
+from tests.waiting import TIMEOUT_SECONDS
 
 NODE = "i-worker-1"
 VOLUME = f"{NODE}-published-1"
 
-COMMANDS = {
-    code for _, cells in tables("docs/guides/what-to-test.md") for code in codes_in(cells[-1])
-}
+RECIPES = {cells[0]: cells[-1] for _, cells in tables("docs/guides/what-to-test.md")}
+COMMANDS = {code for recipe in RECIPES.values() for code in codes_in(recipe)}
 
 REQUESTS = {
-    "capabilities": ("Controller", "ControllerGetCapabilities", {}),
     "flagged": ("Node", "NodeGetInfo", {"controller_get_node_info": True}),
     "unflagged": ("Node", "NodeGetInfo", {}),
     "lookup": ("Controller", "ControllerGetNodeInfo", {"node_id": NODE}),
+    "lookup-new": ("Controller", "ControllerGetNodeInfo", {"node_id": "i-new"}),
+    "publish-new": (
+        "Controller",
+        "ControllerPublishVolume",
+        {"volume_id": "vol-new", "node_id": NODE, "volume_capability": CAPABILITY},
+    ),
     "publish": (
         "Controller",
         "ControllerPublishVolume",
@@ -49,8 +55,10 @@ REQUESTS = {
         {"volume_id": VOLUME, "capacity_range": {"required_bytes": 2**40}},
     ),
     "modify": ("Controller", "ControllerModifyVolume", {"volume_id": VOLUME}),
-    "node-expand": ("Node", "NodeExpandVolume", {"volume_id": VOLUME, "volume_path": "/target"}),
+    "node-expand": ("Node", "NodeExpandVolume", {"volume_id": VOLUME, "volume_path": "/staging"}),
     "metadata": ("SnapshotMetadata", "GetMetadataAllocated", {"snapshot_id": "s"}),
+    "volume-health": ("Controller", "ControllerGetVolumeHealth", {"volume_id": VOLUME}),
+    "storage-health": ("Node", "NodeGetStorageHealth", {}),
 }
 
 FLAGGED = "NodeGetInfo request.controller_get_node_info=true"
@@ -78,8 +86,56 @@ EXPECTATIONS = {
     "note=teardown-order never": ("unpublish", "stage unpublish"),
 }
 
+# Maps a part of each situation to the calls of a CO, and to a pattern for their results. A call
+# that ends in `&` must block.
+OUTCOMES = {
+    "`node_id` is empty": ("flagged", "^OK $"),
+    "`node_id` changes": ("flagged lookup-new", "i-new.*; OK max_volumes_per_node: 24 .*region-1a"),
+    "is resized": ("lookup", "max_volumes_per_node: 8 "),
+    "interface takes a slot": ("lookup", "max_volumes_per_node: 22 "),
+    "fails twice": ("lookup lookup lookup", "UNAVAILABLE; UNAVAILABLE; OK"),
+    "does not exist": ("flagged lookup", f"{NODE}.*; NOT_FOUND"),
+    "is slow": ("lookup&", "blocked"),
+    "`UNIMPLEMENTED`": ("lookup", "UNIMPLEMENTED"),
+    "crashes": ("lookup flagged", "UNAVAILABLE; UNAVAILABLE"),
+    "rate limits": ("lookup " * 5 + "lookup&", "(OK [^;]*; ){5}blocked"),
+    "No limit": ("lookup", "^OK accessible_topology"),
+    "is negative": ("lookup", "max_volumes_per_node: -5 "),
+    "32 bits": ("lookup", "max_volumes_per_node: 3000000000 "),
+    "exceed the limit": ("lookup", "max_volumes_per_node: 1 .*vol-boot.*vol-manual"),
+    "omits": ("lookup", "max_volumes_per_node: 13 (?!.*published_volumes)"),
+    "three times": ("lookup", '("a".*){3}'),
+    "still listed": ("unpublish lookup", f"^OK ; .*{VOLUME}"),
+    "out-of-band disk": ("lookup", "vol-foreign"),
+    "has the label": ("lookup", '"topology.kubernetes.io/zone" value: "other"'),
+    "zone changes": ("lookup", "region-1b"),
+    "No topology": ("lookup", "^OK (?!.*accessible_topology)"),
+    "not a valid label": ("lookup", "with blanks!"),
+    "unpublished during": ("lookup& publish-new", "blocked; OK"),
+    "detach starts before": ("unpublish& lookup&", "blocked; blocked"),
+    "is unregistered": ("lookup&", "blocked"),
+    "refresh enabled": ("publish-new", "RESOURCE_EXHAUSTED"),
+    "refresh disabled": ("publish-new", "RESOURCE_EXHAUSTED"),
+    "node is full": ("publish-new lookup", "RESOURCE_EXHAUSTED; UNAVAILABLE"),
+    "gets stuck": ("publish-new& lookup", "blocked; .*vol-filler-13"),
+    "An attach fails": ("publish-new publish-new", "UNAVAILABLE; OK"),
+    "not ready": ("snapshot", "^OK (?!.*ready_to_use)"),
+    "CreateSnapshot response": ("snapshot snapshot", "UNAVAILABLE; OK"),
+    "lacks capacity": ("expand", "RESOURCE_EXHAUSTED"),
+    "Node expansion": ("stage" + " node-expand" * 3, "INTERNAL; INTERNAL; OK"),
+    "unknown parameter": ("modify", "INVALID_ARGUMENT"),
+    "metadata stream": ("metadata metadata", "UNAVAILABLE; OK"),
+    "data loss": ("volume-health", "DATA_LOSS"),
+    "storage backend": ("storage-health", "STORAGE_UNREACHABLE"),
+}
 
-CLOUD_COMMANDS = ("ctl add-eni", "ctl attach", "ctl call", "ctl fill", "ctl load")
+SETUP_COMMANDS = ("ctl add-eni", "ctl attach", "ctl call", "ctl fill", "ctl fail", "ctl hold")
+SETUPS = [
+    pytest.param(situation, setup, id=", ".join(setup))
+    for situation, recipe in RECIPES.items()
+    for alternative in recipe.split(" or ")
+    if (setup := [code for code in codes_in(alternative) if code.startswith(SETUP_COMMANDS)])
+]
 
 
 def commands(*prefixes):
@@ -107,7 +163,7 @@ def advertised_capabilities(server):
 
 def test_every_checklist_command_is_covered_by_a_test():
     prefixes = ["serve --capability", "serve --node-info-reply misleading", "play"]
-    prefixes += [*CLOUD_COMMANDS, "ctl expect", "ctl fail", "ctl hold"]
+    prefixes += [*SETUP_COMMANDS, "ctl expect"]
 
     assert set(commands(*prefixes)) == COMMANDS
 
@@ -133,33 +189,28 @@ def test_misleading_node_info_reply_makes_the_node_disagree_with_the_controller(
     assert node.accessible_topology != controller.accessible_topology
 
 
-@pytest.mark.parametrize("command", commands("ctl fail", "ctl hold"))
-def test_documented_fault_triggers_on_the_next_call(serve, command):
-    server = serve()
-    assert run(server, command).exit_code == 0
+def result_of(client, name):
+    method, request = method_and_request(client, name.removesuffix("&"))
+    try:
+        response = method(request, timeout=0.3 if name.endswith("&") else TIMEOUT_SECONDS)
+    except grpc.RpcError as error:
+        return error.code().name.replace("DEADLINE_EXCEEDED", "blocked")
+    return f"OK {' '.join(str(response).split())}"
+
+
+@pytest.mark.parametrize(("situation", "setup"), SETUPS)
+def test_recipe_causes_the_situation_of_its_row(serve, situation, setup):
+    [(names, pattern)] = [outcome for part, outcome in OUTCOMES.items() if part in situation]
+    server = serve("--node-mounts", "none")
+    resources = ["ctl call AddDisk vol-new", f"ctl call AddDiskSnapshot id=s disk={VOLUME}"]
+    for command in ["ctl call StopClock", *resources, *setup]:
+        result = run(server, f"{command} --strict")
+        assert result.exit_code == 0, result.output
 
     with server.connect() as client:
-        requests = [method_and_request(client, name) for name in REQUESTS]
-        calls = [method.future(request) for method, request in requests]
+        results = "; ".join(result_of(client, name) for name in names.split())
 
-        def triggered():
-            if "exit=137" in command:
-                return server.process.poll() == 137
-            return run(server, "ctl expect fault=*").exit_code == 0
-
-        wait_until(triggered, "the fault")
-        for pending in calls:
-            pending.cancel()
-
-
-@pytest.mark.parametrize("command", commands(*CLOUD_COMMANDS))
-def test_documented_cloud_command_changes_the_exported_state(serve, command):
-    server = serve()
-    before = run(server, "ctl export").output
-
-    assert run(server, command).exit_code == 0
-
-    assert run(server, "ctl export").output != before
+    assert re.search(pattern, results), results
 
 
 @pytest.mark.parametrize("command", commands("ctl expect"))
