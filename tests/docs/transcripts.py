@@ -140,7 +140,7 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
     # Sockets under pytest's tmp_path would exceed the length limit for Unix socket paths.
     with (
         tempfile.TemporaryDirectory(prefix="mockdriver-docs-") as name,
-        serving("--seed", "0", "--scenario", *scenarios) if scenarios else nullcontext() as server,
+        serving("--scenario", *scenarios) if scenarios else nullcontext() as server,
     ):
         directory = Path(name)
         for samples in "tests", "docs":  # examples run the sample programs there
