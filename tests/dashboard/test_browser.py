@@ -107,7 +107,7 @@ def test_publish_progress_is_shown_live(tab: Tab) -> None:
 
         row = tab.page.locator("#call-list > li").filter(has_text="ControllerPublishVolume")
         expect(row.locator(".code")).to_have_text("in flight")
-        expect(row.locator(".about")).to_have_text("vol-free · i-1")
+        expect(row.locator(".about")).to_have_text("i-1 · vol-free")
         expect(tab.slots("i-1")).to_have_attribute("aria-label", re.compile("0 free, 1 in trans"))
         expect(tab.card("i-1").locator(".slot.attaching")).to_have_attribute(
             "title", "vol-free: CSI volume, attaching, held until released"
@@ -323,6 +323,7 @@ def test_large_cloud_can_be_searched_and_paginated(open_tab: OpenTab) -> None:
             "aria-disabled", "true"
         )
 
+        page.get_by_role("button", name="Instance filters").click()
         page.get_by_role("searchbox", name="Find").fill("c-1999")
         expect(range_label).to_have_text("1 instance")
         expect(tab.slots("c-1999")).to_have_attribute(

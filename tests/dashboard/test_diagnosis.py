@@ -64,6 +64,7 @@ def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path)
         expect(calls.locator(".rpc")).to_have_text(["ControllerPublishVolume", "CreateVolume"])
         page.locator("#calls-node").fill("4321")
         expect(calls).to_have_count(1)
+        page.get_by_role("button", name="Instance filters").click()
         page.get_by_label("With volume").fill("pvc-logs")
         expect(cards).to_have_count(1)
 
@@ -109,6 +110,7 @@ def test_view_of_a_problem_can_be_linked_and_reloaded(open_tab):
         expect(page.locator(".call-body").first).to_contain_text("from a local client")
         page.keyboard.press("Escape")
 
+        page.get_by_role("button", name="Instance filters").click()
         page.get_by_label("Type").select_option("m")
         page.locator("#calls-text").fill(f"{MARKUP}&view=#")
         page.get_by_role("button", name=f"volume {volume} (PVC shop/{MARKUP})").click()

@@ -86,7 +86,7 @@ def test_rows_show_the_call_numbers_that_messages_cite(open_tab, dashboard, clie
     rows = tab.page.locator("#call-list > li")
 
     expect(tab.details(rows.first)).to_contain_text("the request repeats call 1,")
-    expect(rows.locator(".number")).to_have_text(["call 2", "call 1"])
+    expect(rows.locator(".number")).to_have_text(["2", "1"])
 
 
 @pytest.mark.parametrize("faults", [2, pytest.param(20, marks=pytest.mark.extended)])
@@ -316,7 +316,7 @@ def test_leaked_volume_is_listed_first_and_gcp_ids_are_short(open_tab):
             [short_leaked, "pvc-0b5e1f3c-7a…8a2b9c77", "unattached"]
         )
         expect(rows.nth(1).locator("td")).to_have_text([short_used, "<b>used</b>", "node-1"])
-        expect(page.locator(".call .about").first).to_have_text(f"{short_used} · node-1")
+        expect(page.locator(".call .about").first).to_have_text(f"node-1 · {short_used}")
         expect(tab.card("node-1")).to_have_attribute("title", node)
         page.get_by_role("button", name="Show more").click()
         expect(rows).to_have_count(8)

@@ -2,6 +2,7 @@
 
 import { annotations, duration, onlyNamesFault, statusOf, timeOf } from "./call-text.js";
 import { byId, counted, h, setText } from "./dom.js";
+import { redraw } from "./focus.js";
 
 /** Show a call, or close the pane if `item` is undefined. `links` returns timeline buttons. */
 export function showDetails(item, links) {
@@ -14,7 +15,8 @@ export function showDetails(item, links) {
   }
   setText(byId("call-title"), `Call ${item.sequence}: ${item.rpc}`);
   setText(byId("call-status"), statusOf(item));
-  byId("call-body").replaceChildren(
+  redraw(
+    byId("call-body"),
     h("p", { class: "muted" }, facts(item)),
     h("p", { class: "message" }, onlyNamesFault(item) ? "" : item.message, ...annotations(item)),
     h("div", { class: "buttons" }, ...links({

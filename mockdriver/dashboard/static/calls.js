@@ -5,6 +5,7 @@ import { showDetails } from "./call-details.js";
 import { CallSearch } from "./call-search.js";
 import { annotations, duration, nodeInfoFlag, statusOf, timeOf } from "./call-text.js";
 import { byId, count, counted, h, say, setText } from "./dom.js";
+import { saveFocus } from "./focus.js";
 import { shortId } from "./ids.js";
 import { ageSeconds } from "./in-flight.js";
 
@@ -55,6 +56,7 @@ export class Calls {
     document.addEventListener("keydown", (event) => {
       if (event.key === "Escape" && !document.querySelector("dialog[open]")) this.select(null);
     });
+    byId("call-list").addEventListener("focusin", () => this.#setTabStop());
     byId("call-list").addEventListener("keydown", (event) => {
       const row = event.target.closest("li");
       const next = { ArrowUp: row.previousElementSibling, ArrowDown: row.nextElementSibling }[event.key];
@@ -71,6 +73,14 @@ export class Calls {
     (row ?? this.selected)?.button.focus();
     this.selected = row;
     showDetails(row?.item, this.links);
+    row?.button.scrollIntoView({ block: "nearest" }); // In a narrow window, the details could cover it.
+  }
+
+  /** Let Tab stop at only one row: the focused one, or else the selected or the newest one. */
+  #setTabStop() {
+    const buttons = [...byId("call-list").querySelectorAll("button")];
+    const stop = [document.activeElement, this.selected?.button, buttons[0]].find((it) => buttons.includes(it));
+    for (const button of buttons) button.tabIndex = button === stop ? 0 : -1;
   }
 
   #take(calls) {
@@ -113,6 +123,8 @@ export class Calls {
     if (this.paused) return;
     const shown = result.calls.toReversed();
     byId("calls-older").hidden = shown.length < limit || shown.length >= Number(result.total);
+    const list = byId("call-list");
+    const restoreFocus = saveFocus(list);
     const keep = new Set(shown.map((item) => item.sequence));
     for (const [sequence, row] of this.rows) {
       if (!keep.has(sequence)) {
@@ -120,7 +132,6 @@ export class Calls {
         this.rows.delete(sequence);
       }
     }
-    const list = byId("call-list");
     shown.forEach((item, place) => {
       let row = this.rows.get(item.sequence);
       if (!row) {
@@ -134,6 +145,8 @@ export class Calls {
         list.insertBefore(row.element, list.children[place] ?? null);
       }
     });
+    restoreFocus();
+    this.#setTabStop();
     const none = byId("no-calls");
     none.hidden = shown.length > 0;
     setText(none, this.search.isFiltered ? "No calls match the filter." : "No calls yet.");
@@ -186,7 +199,7 @@ class Row {
   show(item) {
     if (JSON.stringify(this.item) === JSON.stringify(item)) return false;
     this.item = item;
-    setText(this.number, `call ${item.sequence}`);
+    setText(this.number, item.sequence);
     setText(this.time, timeOf(item.start));
     setText(this.rpc, item.rpc);
     setText(this.code, statusOf(item));
@@ -209,7 +222,7 @@ class Row {
 
 function about(item) {
   const { volume_id: volume, node_id: node, name } = item.request ?? {};
-  return [volume, name, node || item.node_id, nodeInfoFlag(item), returnedLimit(item)].filter(Boolean);
+  return [node || item.node_id, volume, name, nodeInfoFlag(item), returnedLimit(item)].filter(Boolean);
 }
 
 /** Return a one-letter form of an annotation, with its text as the tooltip. */

@@ -2,6 +2,7 @@
 
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
+import { saveFocus } from "./focus.js";
 import { shortId } from "./ids.js";
 import { preset } from "./preset.js";
 import { draw, formulaOf, keyOf, limitOf, placeOf, slotsOf, usersOf } from "./slots.js";
@@ -174,6 +175,7 @@ export class Cloud {
 
   #showCards({ instances, problems, total }, infos) {
     const list = byId("instances");
+    const restoreFocus = saveFocus(list);
     const shown = new Set(instances.map(({ id }) => id));
     for (const [id, card] of this.cards) {
       if (!shown.has(id)) {
@@ -192,11 +194,11 @@ export class Cloud {
       card.showProblems(counts);
       card.element.classList.toggle(
         "compact", Number(total) > MAX_DETAILED_CARDS && !counts && isHealthy(instance));
-      // Moved only if it is elsewhere: moving takes the focus away.
       if (list.children[place] !== card.element) {
         list.insertBefore(card.element, list.children[place] ?? null);
       }
     });
+    restoreFocus();
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { batch, call, isMissing, Refused } from "./api.js";
 import { byId, count, counted, h, say, setText, throttled } from "./dom.js";
+import { redraw, saveFocus } from "./focus.js";
 import { shortPaths } from "./ids.js";
 
 const POLL_MILLISECONDS = 2500;
@@ -56,6 +57,8 @@ export class Faults {
     setText(byId("faults-count"), faults.length ? counted(faults.length, "fault", "faults") : "");
     byId("no-faults").hidden = faults.length > 0;
     byId("clear-faults").hidden = faults.length === 0;
+    const list = byId("fault-list");
+    const restoreFocus = saveFocus(list);
     const names = new Set(faults.map(({ name }) => name));
     for (const [name, row] of this.rows) {
       if (!names.has(name)) {
@@ -63,7 +66,6 @@ export class Faults {
         this.rows.delete(name);
       }
     }
-    const list = byId("fault-list");
     faults.forEach((fault, place) => {
       let row = this.rows.get(fault.name);
       if (!row) {
@@ -75,6 +77,7 @@ export class Faults {
         list.insertBefore(row.element, list.children[place] ?? null);
       }
     });
+    restoreFocus();
   }
 
   #row(name) {
@@ -89,10 +92,10 @@ export class Faults {
     const seen = JSON.stringify(barriers);
     if (seen === this.seenBarriers) return;
     this.seenBarriers = seen;
-    byId("barriers").replaceChildren(...barriers.map(({ name, held }) => {
+    redraw(byId("barriers"), ...barriers.map(({ name, held }) => {
       const calls = Number(held);
       return h(
-        "li", { class: "barrier", "data-held": String(calls > 0) },
+        "li", { class: "barrier", "data-key": name, "data-held": String(calls > 0) },
         h("span", {}, "barrier ", h("b", {}, name), ` holds ${counted(calls, "call", "calls")}`),
         calls > 0 && h(
           "button",

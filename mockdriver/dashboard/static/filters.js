@@ -1,4 +1,4 @@
-// On a narrow screen, a button shows or hides each form of filters. Wider screens ignore it.
+// A button shows or hides each form of filters. Wide screens always show those of Calls.
 
 import { byId } from "./dom.js";
 import { parameter } from "./url.js";

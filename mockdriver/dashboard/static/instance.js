@@ -2,6 +2,7 @@
 
 import { batch, call, Refused } from "./api.js";
 import { byId, count, h, say, setText } from "./dom.js";
+import { redraw } from "./focus.js";
 import { shortId } from "./ids.js";
 import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, placeOf, usersOf } from "./slots.js";
 import { setParameters } from "./url.js";
@@ -96,14 +97,7 @@ export class InstanceDialog {
     const users = usersOf(instance);
     this.keys = new Set(users.map(keyOf));
     this.#showInfo(instance, info);
-    // The button that has the focus is replaced: it goes to what stands in its place.
-    const table = byId("users");
-    const held = [...table.querySelectorAll("button")].indexOf(document.activeElement);
-    table.replaceChildren(...(users.length ? users.map((user) => this.#row(user)) : [nothing()]));
-    if (held >= 0) {
-      const buttons = [...table.querySelectorAll("button")];
-      (buttons[Math.min(held, buttons.length - 1)] ?? byId("instance-close")).focus();
-    }
+    redraw(byId("users"), ...(users.length ? users.map((user) => this.#row(user)) : [nothing()]));
     byId("remove-interface").setAttribute(
       "aria-disabled", String(instance.network_interfaces.length === 0));
   }
@@ -136,7 +130,7 @@ export class InstanceDialog {
   #row(user) {
     const state = user.waitsFor ? `${user.state}, ${pendingOf(user)}` : user.state || "–";
     return h(
-      "tr", {},
+      "tr", { "data-key": keyOf(user) },
       h("td", {}, h("span", { class: `dot ${user.kind}`, "aria-hidden": "true" }), nameOf(user)),
       h("td", { class: "id", title: user.id }, shortId(user.id)),
       h("td", {}, diskFacts(this.disks.get(user.id))),

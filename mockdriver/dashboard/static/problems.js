@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, count, counted, h, setText, throttled } from "./dom.js";
+import { redraw } from "./focus.js";
 import { shortId, shortPaths } from "./ids.js";
 import { preset } from "./preset.js";
 
@@ -37,7 +38,7 @@ export class Problems {
     byId("problems-more").addEventListener("click", ({ currentTarget: button }) => {
       const isExpanded = button.ariaExpanded !== "true";
       button.ariaExpanded = String(isExpanded);
-      setText(button, isExpanded ? "Show fewer problems" : "Show all problems");
+      setText(button, isExpanded ? "Show less" : "Show all problems in full");
     });
   }
 
@@ -68,7 +69,7 @@ export class Problems {
     const response = JSON.stringify(problems);
     if (response === this.#shownResponse) return;
     this.#shownResponse = response;
-    byId("problem-list").replaceChildren(...problems.map((group) => this.#row(group)));
+    redraw(byId("problem-list"), ...problems.map((group) => this.#row(group)));
   }
 
   #row(group) {
@@ -77,7 +78,7 @@ export class Problems {
       only: `${group.kind}s`, text: group.name, rpc: group.kind === "error" ? group.rpc : "",
     };
     return h(
-      "li", { class: "problem-group" },
+      "li", { class: "problem-group", "data-key": JSON.stringify(search) },
       h(
         "div", { class: "buttons" },
         h("span", { class: "annotation", "data-kind": group.kind }, HEADINGS[group.kind]),
@@ -91,7 +92,7 @@ export class Problems {
       ),
       group.explanation ? h("p", {}, group.explanation) : null,
       h("p", { class: "muted" }, shortPaths(latestOf(group))),
-      h("div", { class: "buttons" }, ...links({
+      h("div", { class: "buttons links" }, ...links({
         volume: group.volume_id,
         volumeName: group.claim ? `PVC ${group.claim}` : shortId(group.volume_name),
         node: group.node_id,

@@ -3,6 +3,7 @@
 import { call } from "./api.js";
 import { annotations, duration, nodeInfoFlag, onlyNamesFault, timeOf } from "./call-text.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
+import { redraw } from "./focus.js";
 import { shortId, shortPaths } from "./ids.js";
 import { preset } from "./preset.js";
 import { drawTimeAxis } from "./time-axis.js";
@@ -130,13 +131,13 @@ export class TimelineDialog {
     ].filter(Boolean).join(", "));
     byId("timeline-older").hidden = shown >= total || shown < this.#limit;
 
-    // Redrawing would discard the focus and the text selection.
+    // Redrawing would discard the text selection.
     const response = JSON.stringify([timeline.title, timeline.events]);
     if (response === this.#shownResponse) return;
     this.#shownResponse = response;
     this.#events = timeline.events;
     this.#rows = timeline.events.map((event) => this.#row(event));
-    byId("timeline-events").replaceChildren(...this.#rows);
+    redraw(byId("timeline-events"), ...this.#rows);
     this.#drawAxis();
     if (this.#shouldScroll) this.#scrollToCall(total);
   }
@@ -177,8 +178,9 @@ export class TimelineDialog {
       sequence: item?.sequence,
     });
     const current = item?.sequence === this.#sequence && "true";
+    const key = item?.sequence ?? `${event.time} ${event.summary}`;
     return h(
-      "li", { class: "event", "data-style": style, "aria-current": current, tabindex: -1 },
+      "li", { class: "event", "data-key": key, "data-style": style, "aria-current": current, tabindex: -1 },
       h("span", { class: "mark", "data-style": style, "aria-hidden": "true" }, symbol),
       h("span", { class: "muted" }, timeOf(event.time)),
       h("span", { class: "muted" }, label),

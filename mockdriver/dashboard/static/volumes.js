@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, count, counted, h, setText, throttled } from "./dom.js";
+import { redraw } from "./focus.js";
 import { shortId } from "./ids.js";
 
 const POLL_MILLISECONDS = 2500;
@@ -58,11 +59,11 @@ export class Volumes {
     byId("volumes-more").hidden = Number(total) <= FEW_VOLUMES;
     byId("volume-table").hidden = volumes.length === 0;
 
-    // Redrawing would discard the focus and the text selection.
+    // Redrawing would discard the text selection.
     const response = JSON.stringify(volumes);
     if (response === this.#shownResponse) return;
     this.#shownResponse = response;
-    byId("volume-list").replaceChildren(...volumes.map((volume) => this.#row(volume)));
+    redraw(byId("volume-list"), ...volumes.map((volume) => this.#row(volume)));
   }
 
   #row({ id, name, claim, instances }) {
@@ -78,7 +79,7 @@ export class Volumes {
     );
     const unattached = h("span", name ? { class: "annotation", "data-kind": "warning" } : {}, "unattached");
     return h(
-      "tr", {},
+      "tr", { "data-key": id },
       h("td", {}, link),
       h("td", { title: name }, claim ? `PVC ${claim}` : shortId(name) || "–"),
       h("td", { title: instances.join(", ") }, instances.map(shortId).join(", ") || unattached),
