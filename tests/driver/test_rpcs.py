@@ -11,6 +11,7 @@ from mockdriver.driver.identity import IdentityService
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.rpcs import RPCS, Rpc
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
+from mockdriver.explore.rpcs import EXPLORED_RPCS
 
 SERVICES: dict[str, type] = {
     "Identity": IdentityService,
@@ -42,3 +43,7 @@ def test_every_required_field_exists_in_the_request(rpc: Rpc) -> None:
 def test_rpc_table_entries_match_the_service_methods(service: str) -> None:
     rows = {rpc.name for rpc in RPCS if rpc.service == service}
     assert rows == set(public_methods(SERVICES[service]))
+
+
+def test_explore_covers_every_rpc_that_takes_a_lock() -> None:
+    assert {rpc.name for rpc in RPCS if rpc.key} <= set(EXPLORED_RPCS)
