@@ -2,20 +2,6 @@
 
 import pytest
 
-from tests.extended import KEPT
-from tests.packaging.tree import ROOT
-
-
-def test_every_entry_names_exactly_one_test():
-    stale = [
-        f"{file}::{start}"
-        for file, tests in KEPT.items()
-        for start in tests
-        if (ROOT / "tests" / file).read_text(encoding="utf-8").count(f"def {start}") != 1
-    ]
-
-    assert stale == []
-
 
 @pytest.mark.parametrize(
     ("expression", "expected"),
@@ -26,8 +12,7 @@ def test_every_entry_names_exactly_one_test():
 )
 def test_each_case_belongs_to_one_target(pytester, monkeypatch, expression, expected):
     monkeypatch.setattr("tests.seeds.QUICK", False)
-    monkeypatch.setitem(KEPT, "test_sample.py", {"test_nth": 2, "test_named": ("[y]",)})
-    pytester.makeini("[pytest]\nmarkers = extended")
+    pytester.makeini("[pytest]\nmarkers =\n  extended\n  extended_except")
     pytester.makeconftest("from tests.conftest import pytest_collection_modifyitems")
     pytester.makepyfile(
         test_sample="""
@@ -38,9 +23,11 @@ def test_each_case_belongs_to_one_target(pytester, monkeypatch, expression, expe
         def test_seed(case): pass
 
         @pytest.mark.parametrize("case", "abc")
+        @pytest.mark.extended_except(every=2)
         def test_nth(case): pass
 
         @pytest.mark.parametrize("case", "xy")
+        @pytest.mark.extended_except("[y]")
         def test_named(case): pass
 
         def test_other(): pass

@@ -80,6 +80,7 @@ def test_upgrade_adopts_only_the_volumes_in_the_earlier_state_file(cluster, tmp_
     assert len(list(tmp_path.glob("b/*/files/file"))) == 3
 
 
+@pytest.mark.extended_except(every=2)
 @pytest.mark.parametrize("shared", [False, True])
 def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path, shared):
     flags = ("--state", tmp_path / "state.db", *(bind(tmp_path / "a") if shared else ()))
@@ -102,6 +103,7 @@ def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path,
     wait_until(lambda: not (tmp_path / "a" / volume).exists(), "the data is removed")
 
 
+@pytest.mark.extended_except(every=2)
 @pytest.mark.parametrize("kind", ["ext4", "block"])
 def test_shared_image_is_freed_after_its_target_is_unmounted_by_hand(cluster, tmp_path, kind):
     cluster.start(*bind(tmp_path / "a"))
@@ -137,6 +139,7 @@ def test_controller_that_lost_its_state_leaves_shared_data_alone(cluster, tmp_pa
     assert read(tmp_path / "shared" / volume / "files/file") == "hello"
 
 
+@pytest.mark.extended
 def test_deleted_disk_blocks_a_reset_only_while_an_agent_has_it_mounted(cluster):
     cluster.start()
     node, staged, published = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")

@@ -145,6 +145,7 @@ def test_controller_detects_an_unresponsive_agent(cluster):
     assert call.code() is UNAVAILABLE
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_agent_detects_an_unresponsive_controller(cluster):
     cluster.start()
@@ -157,6 +158,7 @@ def test_agent_detects_an_unresponsive_controller(cluster):
     node.wait_until_connected()
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_one_node_cannot_occupy_all_controller_threads(cluster):
     cluster.start()

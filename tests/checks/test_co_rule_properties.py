@@ -280,6 +280,7 @@ def remove_disks(co):
         co.control("RemoveDisk", id=disk.id, force=True)
 
 
+@pytest.mark.extended_except(every=6)
 @pytest.mark.parametrize(("name", "prepare"), MISTAKES + MISTAKES_ON_EXISTING_DISKS)
 def test_deliberate_co_rule_violation_is_always_reported(tmp_path, name, prepare):
     for seed in seeds(6):

@@ -133,6 +133,7 @@ def _plant(bug: Bug, patch: pytest.MonkeyPatch) -> None:
     patch.setattr(target, name, buggy(getattr(target, name)))
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS.values(), ids=list(BUGS))
 def test_state_machine_detects_the_planted_bug(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -137,6 +137,7 @@ def explore(script, faults, *workloads):
     return json.loads(result.stdout)
 
 
+@pytest.mark.extended_except(every=8)
 @pytest.mark.parametrize("name", BUGS)
 def test_explore_finds_the_planted_bug(tmp_path, name):
     bug = BUGS[name]
@@ -148,6 +149,7 @@ def test_explore_finds_the_planted_bug(tmp_path, name):
     assert bug.symptom in "\n".join(finding["details"])
 
 
+@pytest.mark.extended
 def test_correct_co_passes_all_workloads_under_the_same_kinds_of_fault(tmp_path):
     faults = [
         *("ControllerGetNodeInfo:1:refused", "ControllerGetNodeInfo:2:refused"),

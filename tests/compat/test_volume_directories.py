@@ -44,6 +44,7 @@ def cluster(serve, tmp_path):
         yield Cluster(serve, tmp_path, stack)
 
 
+@pytest.mark.extended_except("-server", "cef37169-agent", "6f0ac37b-agent")
 @pytest.mark.parametrize(
     ("release", "role"),
     [

@@ -92,6 +92,7 @@ def test_conformance_run_without_faults_makes_the_expected_calls_and_cleans_up(d
             driver.calls(rpc).expect(exactly=count)
 
 
+@pytest.mark.extended_except(every=10)
 @pytest.mark.parametrize(
     ("rpc", "number"), [(rpc, n + 1) for rpc, count in CALLS.items() for n in range(count)]
 )
@@ -111,6 +112,7 @@ def test_conformance_deletes_its_volumes_after_one_fault(driver, rpc, number, fa
     assert remaining_names(driver) == named(result.checks) == set()
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize("rpc", MUTATIONS)
 def test_conformance_deletes_its_volumes_after_a_timeout(driver, rpc):
     driver.fail(rpc, times=1, no_answer=True, when="after")
@@ -170,6 +172,7 @@ def held_run(driver, rpc, **fault):
             process.kill()
 
 
+@pytest.mark.extended_except(every=6)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("rpc", MUTATIONS[:3])
 def test_conformance_deletes_its_volumes_after_a_signal(driver, rpc, number):

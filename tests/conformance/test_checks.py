@@ -275,6 +275,7 @@ def test_malformed_response_or_driver_exception_is_reported(stub, rpc, respond):
     assert f"{rpc}: " in result.output
 
 
+@pytest.mark.extended_except("ControllerGetNodeInfo")
 @pytest.mark.slow
 @pytest.mark.parametrize("rpc", ["NodeGetCapabilities", "ControllerGetNodeInfo", "CreateVolume"])
 def test_hanging_call_times_out(stub, rpc):

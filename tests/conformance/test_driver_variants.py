@@ -64,6 +64,7 @@ LAGS = {
 }
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize("boot_disks", [[], ["boot"]])
 @pytest.mark.parametrize("unit", ["reads", "seconds"])
 @pytest.mark.parametrize(("merge", "problems"), LAGS.values(), ids=LAGS)
@@ -167,6 +168,7 @@ def test_driver_may_throttle_calls_periodically(stub, period):
     assert check(stub(ControllerGetNodeInfo=throttle).endpoint, "--fill=9").problems == {}
 
 
+@pytest.mark.extended_except(every=10)
 @pytest.mark.slow
 @pytest.mark.parametrize("code", THROTTLED)
 @pytest.mark.parametrize("rpc", RPCS)
@@ -250,6 +252,7 @@ def with_ids(stub, ids, pattern, unknown="NOT_FOUND", malformed="INVALID_ARGUMEN
     return stub(ControllerGetNodeInfo=lookup, NodeGetInfo=reply(node_id=ids[0]))
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize("code", ["NOT_FOUND", "OK", "INTERNAL"])
 @pytest.mark.parametrize(("id", "pattern"), FORMATS.items())
 def test_unknown_node_is_checked_with_a_well_formed_id(stub, id, pattern, code):

@@ -94,6 +94,7 @@ def _set(message: Message, field: FieldDescriptor, value: Any) -> None:
         setattr(message, field.name, value)
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize(("service", "rpc"), UNARY)
 def test_hostile_field_values_get_a_clear_response(
     live: LiveServer, service: str, rpc: str

@@ -15,6 +15,7 @@ def scenario(disks, tag):
     return json.dumps({"scenario": "large", "cloud": {"instances": [{}], "disks": items}})
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_an_export_larger_than_a_default_grpc_message_is_complete():
     with start(scenario(4_000, "x" * 1_200)) as driver:

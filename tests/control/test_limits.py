@@ -61,6 +61,7 @@ def test_pagination_returns_every_record_exactly_once(large_server: LiveServer) 
     assert len(set(names)) == len(names) == page.total > MANY
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.slow
 @pytest.mark.parametrize(("service", "rpc"), RPCS)
 def test_every_response_fits_the_grpc_message_limit(

@@ -78,6 +78,7 @@ def test_mount_filter_on_an_unknown_volume_gets_a_warning(driver):
     assert warning.endswith('did you mean "vol-data"?')
 
 
+@pytest.mark.extended_except(every=2)
 @pytest.mark.parametrize("with_state", [False, True])
 @pytest.mark.slow
 def test_maximum_call_count_assertion_fails_with_a_sequence_number_from_before_a_restart(

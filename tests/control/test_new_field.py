@@ -62,6 +62,7 @@ for protos in PROTOS:
 """
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_new_resource_field_works_in_every_interface(tmp_path: Path) -> None:
     ignored = shutil.ignore_patterns("__pycache__", "*_pb2*")

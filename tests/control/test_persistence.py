@@ -114,6 +114,7 @@ def test_reset_state_option_discards_a_damaged_state_file(server: PersistedServe
 # ---------------------------------------------------------------------------------- unusable files
 
 
+@pytest.mark.extended
 def test_damaged_state_file_yields_an_earlier_state_or_is_rejected(server: PersistedServer) -> None:
     history = [server.contents()]
     additions = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]

@@ -78,6 +78,7 @@ def test_node_info_panel_matches_the_driver_response(tab: Tab) -> None:
         expect(info).to_contain_text(f"{key}: {value}")
 
 
+@pytest.mark.extended
 def test_instances_with_unusual_slot_limits_or_html_in_ids_are_rendered(open_tab: OpenTab) -> None:
     with serve_dashboard(scenario=EDGE_CASES) as dashboard:
         tab = open_tab(dashboard)
@@ -100,6 +101,7 @@ def test_instances_with_unusual_slot_limits_or_html_in_ids_are_rendered(open_tab
         expect(tab.page.get_by_text("<img src=x onerror=alert(1)>")).to_be_visible()
 
 
+@pytest.mark.extended
 def test_publish_progress_is_shown_live(tab: Tab) -> None:
     tab.dashboard.call("Cloud/SetTransitions", {"attach": "held"})
     with tab.dashboard.server.connect() as client:
@@ -123,6 +125,7 @@ def test_publish_progress_is_shown_live(tab: Tab) -> None:
         expect(tab.card("i-1").locator(".slot.csi:not(.attaching)")).to_have_count(2)
 
 
+@pytest.mark.extended
 def test_failed_call_shows_its_request_and_error(tab: Tab) -> None:
     request = publish("vol-none", "i-1", secrets={"password": "very-secret"})
     with tab.dashboard.server.connect() as client:
@@ -138,6 +141,7 @@ def test_failed_call_shows_its_request_and_error(tab: Tab) -> None:
     expect(details).to_contain_text(re.compile(r"attach vol-none, i-1 .* ms DiskNotFound"))
 
 
+@pytest.mark.extended
 def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
     rows = tab.page.locator("#call-list > li")
     with tab.dashboard.server.connect() as client:
@@ -170,6 +174,7 @@ def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
     assert tab.dashboard.call("Journal/CountCalls").json["count"] == "0"
 
 
+@pytest.mark.extended
 def test_calls_made_before_page_load_are_listed(open_tab: OpenTab) -> None:
     with serve_dashboard() as dashboard, dashboard.server.connect() as client:
         published_ids(client, "i-1")
@@ -196,6 +201,7 @@ def test_instance_dialog_attaches_and_detaches_a_disk(tab: Tab) -> None:
         assert "vol-new" not in published_ids(client, "i-1")
 
 
+@pytest.mark.extended
 def test_attach_error_is_shown_and_can_be_forced(tab: Tab) -> None:
     dialog = tab.open("i-1")
     for disk in ("vol-4", "vol-5"):
@@ -212,6 +218,7 @@ def test_attach_error_is_shown_and_can_be_forced(tab: Tab) -> None:
     expect(tab.card("i-1").locator(".used")).to_have_attribute("data-level", "over")
 
 
+@pytest.mark.extended
 def test_instance_dialog_adds_and_removes_network_interfaces(tab: Tab) -> None:
     dialog = tab.open("i-2")
     dialog.get_by_role("button", name="Add an interface").click()
@@ -225,6 +232,7 @@ def test_instance_dialog_adds_and_removes_network_interfaces(tab: Tab) -> None:
     expect(tab.card("i-2").locator(".slot.interface")).to_have_count(0)
 
 
+@pytest.mark.extended
 def test_faults_show_counters_and_can_be_toggled(tab: Tab) -> None:
     fault = tab.page.locator("#fault-list > li").filter(has_text="flaky")
     switch = tab.page.get_by_role("switch", name="Fault flaky")
@@ -304,6 +312,7 @@ def test_reset_and_scenario_load_replace_the_state(tab: Tab) -> None:
     expect(tab.page.locator("#facts")).to_contain_text("scenariothree-zones")
 
 
+@pytest.mark.extended
 def test_large_cloud_can_be_searched_and_paginated(open_tab: OpenTab) -> None:
     with serve_dashboard(scenario=LARGE) as dashboard:
         tab = open_tab(dashboard)
@@ -345,6 +354,7 @@ def test_large_cloud_can_be_searched_and_paginated(open_tab: OpenTab) -> None:
         expect(range_label).to_have_text("1 to 96 of 3,000 instances")
 
 
+@pytest.mark.extended
 def test_late_response_does_not_overwrite_the_current_page(open_tab: OpenTab) -> None:
     with serve_dashboard(scenario=LARGE) as dashboard:
         page, delayed_routes = open_tab(dashboard).page, list[Route]()
@@ -358,6 +368,7 @@ def test_late_response_does_not_overwrite_the_current_page(open_tab: OpenTab) ->
         expect(page.locator("#range")).to_have_text("25 to 48 of 5,000 instances")
 
 
+@pytest.mark.extended
 def test_dashboard_is_usable_with_only_a_keyboard(tab: Tab) -> None:
     page = tab.page
     page.keyboard.press("Tab")
@@ -420,6 +431,7 @@ def test_every_control_has_an_accessible_name(tab: Tab) -> None:
     assert unnamed == []
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_theme_follows_the_system_until_overridden(scheme: str, open_tab: OpenTab) -> None:
     tab = open_tab(color_scheme=scheme)
@@ -441,6 +453,7 @@ def test_theme_follows_the_system_until_overridden(scheme: str, open_tab: OpenTa
     assert is_dark()
 
 
+@pytest.mark.extended
 def test_narrow_viewport_has_no_horizontal_overflow(open_tab: OpenTab) -> None:
     with serve_dashboard(scenario=EDGE_CASES) as dashboard:
         tab = open_tab(dashboard, viewport={"width": 340, "height": 700})
@@ -461,6 +474,7 @@ def test_narrow_viewport_has_no_horizontal_overflow(open_tab: OpenTab) -> None:
         assert overflow() <= 0
 
 
+@pytest.mark.extended
 def test_dashboard_reconnects_after_a_server_restart(open_tab: OpenTab) -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as listener:
         port = listener.getsockname()[1]
@@ -478,6 +492,7 @@ def test_dashboard_reconnects_after_a_server_restart(open_tab: OpenTab) -> None:
     tab.errors.clear()  # The restart interrupted the event stream, which logs an error.
 
 
+@pytest.mark.extended
 def test_login_persists_across_page_reloads(open_tab: OpenTab) -> None:
     token = "0123456789abcdef"
     with serve_dashboard(variables={"MOCKDRIVER_DASHBOARD_TOKEN": token}) as dashboard:
@@ -553,6 +568,7 @@ def test_cross_site_page_cannot_read_or_modify_state(
         assert [item["disk"] for item in instance["attachments"]] == ["vol-2"]
 
 
+@pytest.mark.extended
 def test_call_list_keeps_up_with_a_burst(tab: Tab) -> None:
     with tab.dashboard.server.connect() as client:
         for _ in range(500):

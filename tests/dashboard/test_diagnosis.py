@@ -32,6 +32,7 @@ cloud:
 MARKUP = "<img src=x onerror=alert(1)>"
 
 
+@pytest.mark.extended
 def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path):
     with serve_dashboard(scenario=LARGE) as dashboard, dashboard.server.connect() as client:
         controller = client.controller

@@ -127,6 +127,7 @@ RANDOM_CALLS_BUGS: dict[str, Plant] = {
 }
 
 
+@pytest.mark.extended_except("limit of zero", "never released", "report its group")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("machine", "bug"),

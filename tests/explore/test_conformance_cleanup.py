@@ -34,6 +34,7 @@ def explore(directory, *options):
     return result.returncode, json.loads(result.stdout)
 
 
+@pytest.mark.extended
 def test_conformance_check_leaks_nothing_after_repeated_errors_and_timeouts(tmp_path):
     options = ["--strict", "--rpc=*Volume", "--kind=twice", "--kind=timeout"]
 
@@ -44,6 +45,7 @@ def test_conformance_check_leaks_nothing_after_repeated_errors_and_timeouts(tmp_
     assert "not-reached" not in {run["outcome"] for run in report["runs"]}
 
 
+@pytest.mark.extended
 def test_conformance_check_prints_the_name_of_a_volume_it_could_not_delete(tmp_path):
     _, report = explore(tmp_path, "--only=CreateVolume:1:timeout-then-refused")
 

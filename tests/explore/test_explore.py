@@ -41,6 +41,7 @@ def faults_with(outcome, report):
     return [run["fault"] for run in report["runs"] if run["outcome"] == outcome]
 
 
+@pytest.mark.extended
 def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
     result = explore("-o json", "correct")
 
@@ -55,6 +56,7 @@ def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
     assert "[45/45] DeleteVolume:1:timeout-then-refused: passed" in result.stderr
 
 
+@pytest.mark.extended_except("new-name-on-retry")
 @pytest.mark.parametrize(
     ("bug", "rpc", "fault", "problem"),
     [
@@ -130,6 +132,7 @@ def test_saved_scenario_reproduces_the_finding(explore, mockdriver_factory, tmp_
         driver.verify_rules()
 
 
+@pytest.mark.extended_except(every=3)
 @pytest.mark.parametrize(
     ("options", "exit_code"), [("", 0), ("--strict", 1), ("--strict --ignore volume", 0)]
 )
@@ -139,6 +142,7 @@ def test_leaked_volume_whose_id_the_co_never_received_fails_only_in_strict_mode(
     assert explore(f"--only CreateVolume:1:outage {options}", "correct").returncode == exit_code
 
 
+@pytest.mark.extended
 def test_junit_report_shows_a_hang_as_failed_and_an_untriggered_fault_as_skipped(explore, tmp_path):
     options = "--only CreateVolume:1:hang --only CreateVolume:2:refused --timeout 8s --junit r.xml"
 
@@ -152,12 +156,14 @@ def test_junit_report_shows_a_hang_as_failed_and_an_untriggered_fault_as_skipped
     assert report.find(".//failure").get("message").startswith("hang: the command did not exit")
 
 
+@pytest.mark.extended
 def test_orchestrator_that_retries_through_an_outage_does_not_hang(explore):
     result = explore("--only CreateVolume:1:outage --timeout 12s", "retries-forever")
 
     assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n")
 
 
+@pytest.mark.extended_except(every=9)
 @pytest.mark.parametrize(
     ("options", "command", "error"),
     [
@@ -190,6 +196,7 @@ def test_explore_preserves_a_shared_drivers_volumes_faults_and_violations(explor
     assert [fault.name for fault in mockdriver.control.faults.ListFaults().faults] == ["slow"]
 
 
+@pytest.mark.extended_except(every=2)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_interrupting_explore_removes_the_fault_and_stops_the_command(mockdriver, tmp_path, number):
     options = ["--endpoint", mockdriver.endpoint, "--only", "CreateVolume:1:hang"]

@@ -111,6 +111,7 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
     )
 
 
+@pytest.mark.extended
 def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explore, tmp_path):
     options = "--rpc CreateVolume --kind lost --junit junit.xml -o json --"
 
@@ -134,6 +135,7 @@ def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explo
     assert f"saved in:  {finding['directory']}\n" in again.stdout
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("rpc", "exit_code"), [("NodeGetInfo", 0), ("CreateSnapshot", 2)])
 def test_each_selected_rpc_must_be_called_by_one_of_the_tests(explore, rpc, exit_code):
     tests = """
@@ -150,6 +152,7 @@ def test_each_selected_rpc_must_be_called_by_one_of_the_tests(explore, rpc, exit
     assert "=== test_co.py::test_volume\n1 run: 1 passed" in result.stdout
 
 
+@pytest.mark.extended
 def test_parallel_tests_are_explored_one_at_a_time(explore):
     options = "--only CreateVolume:1:lost --test test_co.py::test_same_name --jobs 2 --"
 
@@ -158,6 +161,7 @@ def test_parallel_tests_are_explored_one_at_a_time(explore):
     assert result.stdout == "=== test_co.py::test_same_name\n2 runs: 2 passed\n", result.stderr
 
 
+@pytest.mark.extended
 def test_test_that_cannot_be_explored_does_not_stop_the_others(explore):
     tests = """
     def test_a_restart(mockdriver):
@@ -174,6 +178,7 @@ def test_test_that_cannot_be_explored_does_not_stop_the_others(explore):
     assert "cannot explore test_co.py::test_a_restart: it restarts the driver" in result.stderr
 
 
+@pytest.mark.extended_except("kills")
 @pytest.mark.parametrize(
     ("options", "statement", "error"),
     [
@@ -196,6 +201,7 @@ def test_error_says_why_a_program_cannot_be_explored(explore, options, statement
     assert error in result.stderr
 
 
+@pytest.mark.extended
 def test_command_that_calls_csi_endpoint_can_still_start_other_drivers(explore):
     program = """
     import os

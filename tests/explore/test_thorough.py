@@ -21,6 +21,7 @@ def problems(report):
     }
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_correct_orchestrator_has_no_finding(explore_json, monkeypatch):
     monkeypatch.setattr(plan, "LONGEST_DEADLINE_SECONDS", 100)
@@ -55,6 +56,7 @@ RACES = [
 ]
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize(
     ("bug", "fault", "problem"), [*BUGS, *(pytest.param(*r, marks=pytest.mark.slow) for r in RACES)]
 )

@@ -11,6 +11,7 @@ from tests.go.go_commands import copy_example, run
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 
+@pytest.mark.extended
 def test_cached_result_is_discarded_when_the_scenario_changes(tmp_path):
     module = copy_example(tmp_path, Path(__file__).parent / "cached")
     scenario = module / "scenario.yaml"

@@ -57,6 +57,7 @@ def test_control_services_are_listed_with_csi_services(client: GoClient) -> None
     assert "csi.v1.Controller" in listed
 
 
+@pytest.mark.extended_except(every=3)
 @pytest.mark.parametrize("service", sorted(SERVICES))
 def test_every_service_is_described(client: GoClient, service: str) -> None:
     described = client.output("describe", f"{PACKAGE}.{service}")

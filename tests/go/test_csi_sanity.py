@@ -75,6 +75,7 @@ def run_sanity(csi_sanity: Path, server: ServerHandle, *flags: str, seed: int = 
     return Counter(item["State"] for item in suite["SpecReports"] if item["LeafNodeType"] == "It")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
 @pytest.mark.parametrize("sockets", ["one socket", "two sockets"])
 def test_csi_sanity_passes_repeatedly_in_random_order(
@@ -96,6 +97,7 @@ def test_csi_sanity_passes_repeatedly_in_random_order(
         assert left == ([".mockdriver"] if mounts == "bind" else [])
 
 
+@pytest.mark.extended_except("100MiB-bind")
 @pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
 @pytest.mark.parametrize("size", [100 * 2**20, 10 * 10**9], ids=["100MiB", "10GB"])
 def test_csi_sanity_passes_with_byte_granular_volume_sizes(
@@ -132,6 +134,7 @@ def test_csi_sanity_passes_with_custom_options_and_secrets_stay_out_of_logs(
 # Each case lists the capabilities to disable. No case disables CREATE_DELETE_VOLUME, because
 # csi-sanity creates volumes even without it. Likewise, csi-sanity creates snapshots whenever
 # LIST_SNAPSHOTS or GET_SNAPSHOT is on, so both are disabled along with CREATE_DELETE_SNAPSHOT.
+@pytest.mark.extended_except("VOLUME_ACCESSIBILITY_CONSTRAINTS")
 @pytest.mark.parametrize(
     "capabilities",
     [

@@ -61,6 +61,7 @@ def test_explore_finds_the_planted_bug_in_a_go_test(module):
     assert "named 'data-0'" in str(finding["details"])
 
 
+@pytest.mark.extended
 def test_explore_handles_several_go_tests_in_turn(module):
     result, report = explore(module, "TestRetry")
 
@@ -96,5 +97,6 @@ def test_explored_tests_pass_gofmt_and_go_vet(module):
     assert_formatted_and_vetted(module)
 
 
+@pytest.mark.extended
 def test_explored_tests_pass_staticcheck(module):
     assert_passes_staticcheck(module)

@@ -95,6 +95,7 @@ def run_python(pytester):
     return run
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("language", ["python", "go"])
 @pytest.mark.parametrize(
     "table", [TABLE, pytest.param(SLOW_TABLE, marks=pytest.mark.extended)], ids=["quick", "slow"]

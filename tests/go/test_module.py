@@ -50,12 +50,14 @@ def test_module_passes_its_tests_and_leaves_nothing_behind(temporary):
     assert leftovers(temporary) == []
 
 
+@pytest.mark.extended
 def test_module_works_with_its_lowest_dependency_versions():
     output_of(ROOT / "go", "go", "mod", "tidy", "-diff")
 
     assert "--- PASS: Example" in go_test(ROOT / "go")
 
 
+@pytest.mark.extended
 def test_killed_test_binary_leaves_nothing_behind(temporary, tmp_path):
     binary = tmp_path / "tests"
     output_of(EXAMPLE, "go", "test", "-vet=off", "-c", "-o", binary, MODULE)
@@ -86,5 +88,6 @@ def test_module_passes_gofmt_and_go_vet():
     assert_formatted_and_vetted(EXAMPLE, MODULE)
 
 
+@pytest.mark.extended
 def test_module_passes_staticcheck():
     assert_passes_staticcheck(EXAMPLE, MODULE)

@@ -61,6 +61,7 @@ def test_new_module_uses_a_clone(repository, module):
     assert "--- PASS: TestPublishFailsOnFullNode" in go_test(module)
 
 
+@pytest.mark.extended
 def test_new_module_pins_a_commit_of_a_git_url(repository, module, tmp_path):
     pinned = commit(repository)
     (repository / "go" / "later.go").write_text("This commit does not compile.")

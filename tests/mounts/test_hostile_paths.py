@@ -101,6 +101,7 @@ def test_publish_changes_only_its_target(template: str, volume: str, node: Small
         assert changed_paths(node, before) == []
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(400), deadline=None)
 @example(template="{}/canaries/to-the-full")
 @example(template="{}/canaries/bird")

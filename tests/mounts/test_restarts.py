@@ -32,6 +32,7 @@ def _own_mounts() -> Iterator[None]:
         yield
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["directory", "block", "ext4"])
 def test_driver_recovers_from_a_kill_at_any_step(kind: str, tmp_path: Path) -> None:

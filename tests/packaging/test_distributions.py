@@ -68,6 +68,7 @@ def test_installed_wheel_supports_the_dashboard_and_metrics(
     assert {path.name for path in static.iterdir()} == expected
 
 
+@pytest.mark.extended
 def test_pip_builds_the_same_wheel_without_changing_the_clone(
     wheel: Path, environment: dict[str, str], tmp_path: Path
 ) -> None:

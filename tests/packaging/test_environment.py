@@ -37,6 +37,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Clone:
     return Clone(directory, environment, output)
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_venv_setup_works_with_an_empty_home_directory(clone: Clone) -> None:
     assert "installing requirements/run.lock" in clone.first_output
@@ -44,11 +45,13 @@ def test_venv_setup_works_with_an_empty_home_directory(clone: Clone) -> None:
     assert __version__ in clone.run(".venv/bin/mockdriver", "--version")
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_repeated_venv_setup_does_nothing(clone: Clone) -> None:
     assert clone.run("make", "environment-run") == ""
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_changed_proto_is_recompiled_in_the_same_environment(clone: Clone) -> None:
     proto = clone.directory / "csi_spec" / "csi.proto"

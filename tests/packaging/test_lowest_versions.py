@@ -41,6 +41,7 @@ def add(python, environment, tmp_path):
     return add
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_user_tests_pass_with_the_lowest_dependency_versions(
     python, add, wheel, environment, tmp_path
@@ -51,6 +52,7 @@ def test_user_tests_pass_with_the_lowest_dependency_versions(
     assert "6 passed" in run(python, "-m", "pytest", "-W", "error", cwd=tmp_path, env=environment)
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_package_installs_from_a_git_url(python, add, pinned_url, tmp_path):
     add(f"mockdriver{EXTRAS} @ {pinned_url}")
@@ -68,6 +70,7 @@ def statements(path):
     return [ast.unparse(node) for node in body if not isinstance(node, ast.Import | ast.ImportFrom)]
 
 
+@pytest.mark.extended
 @pytest.mark.packaging
 def test_oldest_supported_protoc_generates_identical_stubs(python, tmp_path):
     """The build removes the checks that reject a protobuf or gRPC runtime older than protoc.

@@ -16,6 +16,7 @@ pytestmark = pytest.mark.packaging
 BLOCK = re.compile(r"```sh tested-by=tests/packaging/test_pinning.py\n(.*?)```", re.DOTALL)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("installer", ["pip install", "uvx --from"])
 def test_documented_commands_install_the_pinned_commit(
     installer, pinned_url, environment, tmp_path

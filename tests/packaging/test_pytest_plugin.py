@@ -53,6 +53,7 @@ def python(
     return python
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [[], ["-n", "2"]], ids=["alone", "xdist"])
 def test_fixtures_work_in_a_user_project(python: Path, options: list[str], tmp_path: Path) -> None:
     (tmp_path / "tests").mkdir()

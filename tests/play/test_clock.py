@@ -116,6 +116,7 @@ def test_timed_out_calls_do_not_stop_the_clock() -> None:
     )
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_more_concurrent_calls_than_server_threads_succeed() -> None:
     assert_passes(

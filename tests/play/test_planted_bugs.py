@@ -171,6 +171,7 @@ def no_capabilities() -> csi_pb2.NodeGetCapabilitiesResponse:
     return csi_pb2.NodeGetCapabilitiesResponse()
 
 
+@pytest.mark.extended_except(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS)
 def test_stories_detect_a_planted_bug(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:

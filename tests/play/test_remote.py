@@ -37,6 +37,7 @@ def failures(server: ServerHandle, scenario: LoadedScenario, *, keep_state: bool
     return [(item.step.line, item.mismatches) for item in results if not item.passed]
 
 
+@pytest.mark.extended_except("kep-6011-example", "race-attach")
 @pytest.mark.slow
 @pytest.mark.parametrize("name", shipped.names())
 def test_built_in_story_passes_on_a_remote_server(server: ServerHandle, name: str) -> None:

@@ -171,6 +171,7 @@ def test_oversized_cloud_is_rejected_before_it_is_built(instances: str, count: s
     assert line.startswith(f"2:1: cloud: the cloud has {count}")
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_cloud_at_the_resource_limit_is_built() -> None:
     store = cloud_of("{instances: {count: 4000, network_interfaces: 9, published: 40}}").core.store

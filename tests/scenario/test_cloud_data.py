@@ -49,6 +49,7 @@ def test_empty_cloud_exports_an_empty_mapping() -> None:
     assert text == "scenario: x\ncloud: {}\n"
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_similar_instances_are_merged_into_one_entry() -> None:
     cloud = cloud_of(

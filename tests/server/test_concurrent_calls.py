@@ -60,6 +60,7 @@ def count_codes(calls: list[Any]) -> Counter[str]:
     return Counter(item.code().name for item in calls)
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_5000_concurrent_publishes_and_lookups_all_succeed(serve: Serve) -> None:
     server = serve(scenario=make_scenario(VOLUMES, held=False))

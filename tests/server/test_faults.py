@@ -174,6 +174,7 @@ def test_exit_fault_ends_the_process_without_cleanup(serve: Serve) -> None:
         assert is_ready(client)
 
 
+@pytest.mark.extended_except(every=2)
 @pytest.mark.parametrize("exit_code", [9, 0], ids=["exit-fault", "SIGTERM"])
 def test_stalled_log_reader_does_not_prevent_exit(
     exit_code: int,

@@ -233,6 +233,7 @@ def test_request_without_hostile_values_succeeds(rpc: str, target: Target) -> No
     target.undo(rpc, request)
 
 
+@pytest.mark.extended_except(every=5)
 @pytest.mark.parametrize(("rpc", "field"), string_fields(), ids=lambda value: value)
 def test_hostile_string_field_returns_an_allowed_code(rpc: str, field: str, target: Target) -> None:
     before = target.state()
@@ -285,6 +286,7 @@ def map_fields() -> list[tuple[str, str]]:
     ]
 
 
+@pytest.mark.extended_except(every=5)
 @pytest.mark.parametrize(("rpc", "field"), map_fields(), ids=lambda value: value)
 def test_hostile_map_entry_returns_an_allowed_code(rpc: str, field: str, target: Target) -> None:
     before = target.state()
@@ -390,6 +392,7 @@ def test_responses_never_contain_secrets(rpc: str, target: Target) -> None:
         target.undo(rpc, target.valid_request(rpc))
 
 
+@pytest.mark.extended_except(every=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("place", LIMITED_FIELDS, ids=str)
 def test_oversized_field_is_named_in_a_short_error(place: LimitedField, target: Target) -> None:

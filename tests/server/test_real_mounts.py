@@ -38,6 +38,7 @@ def start(state: Path, *flags: str, **variables: str) -> AbstractContextManager[
     )
 
 
+@pytest.mark.extended_except("ext4")
 @pytest.mark.usefixtures("_own_mounts")
 @pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
 def test_volume_data_survives_a_killed_server(kind: str, tmp_path: Path) -> None:

@@ -67,6 +67,7 @@ def test_change_is_rolled_back_if_it_cannot_be_persisted(tmp_path: Path) -> None
         assert volumes(server) == before | created
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_acknowledged_changes_survive_20_kills() -> None:
     Run(seed=1, size=0.34).execute(seconds=1, attacks=[many_kills])

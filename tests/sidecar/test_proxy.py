@@ -95,6 +95,7 @@ def test_attacher_loses_its_connection_until_the_driver_is_back(sockets):
     assert asyncio.run(restart()) == (grpc.StatusCode.UNAVAILABLE, b"back")
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_burst_of_requests_is_queued(sockets):
     """By default, gRPC starts to cancel calls when 1,000 are pending."""

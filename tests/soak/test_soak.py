@@ -30,6 +30,7 @@ def test_soak_detects_delete_volume_that_succeeds_without_deleting() -> None:
         Run(seed=1).execute(LIMIT_SECONDS, [fake_successful_deletes])
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_responses_match_server_state_under_disruptions() -> None:
     Run(seed=1, size=0.05).execute(seconds=10)

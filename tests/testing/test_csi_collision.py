@@ -47,6 +47,7 @@ NodeGetInfoResponse = GetMessageClass(DESCRIPTOR.message_types_by_name["NodeGetI
 """
 
 
+@pytest.mark.extended_except(every=4)
 @pytest.mark.parametrize("name", ["csi.proto", "github.com/their/fork/csi.proto"])
 @pytest.mark.parametrize("implementation", ["upb", "python"])
 def test_users_own_csi_stubs_work_and_built_in_stubs_report_the_conflict(

@@ -33,6 +33,7 @@ def test_driver_serves_after_start_and_cleans_up_after_stop() -> None:
     assert driver.exit_code == 0
 
 
+@pytest.mark.extended_except(every=3)
 @pytest.mark.parametrize("kind", ["name", "file", "path", "yaml", "dict"])
 def test_scenario_can_be_a_name_path_yaml_string_or_dict(kind: str, tmp_path: Path) -> None:
     content = 'scenario: odd\ncloud: {instances: [{id: "ü-\U0001f4be"}]}\n'
