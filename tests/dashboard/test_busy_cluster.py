@@ -11,7 +11,7 @@ from tests.requests import call_ok, create, is_ready, publish
 pytestmark = pytest.mark.browser
 
 NODE = "projects/mock/zones/us-central1-a/instances/gke-production-default-pool-5f2c81d0-x7k{n}"
-FULL_NODE, OTHER_NODE = NODE.format(n=1), NODE.format(n=2)
+FULL_NODE, OTHER_NODE = NODE.format(n=1), NODE.format(n=4)
 SCENARIO = f"""
 scenario: gke
 cloud:
@@ -121,3 +121,27 @@ def test_focus_survives_a_redraw(page, dashboard, client):
     call(client.controller.ControllerPublishVolume, request)
     expect(page.locator("#timeline-events")).to_contain_text("call 11")
     expect(link).to_be_focused()
+
+
+def test_every_search_finds_the_names_that_the_page_shows(page):
+    row = page.locator("#volume-list tr", has_text="data-postgres-1")
+    volume_id, claim, node = row.locator("td").all_inner_texts()
+    name = page.locator(".call", has_text="CreateVolume").last.locator(".about").inner_text()
+    page.get_by_role("button", name="Instance filters").click()
+
+    def expect_results(field, texts, results, count):
+        for text in texts:
+            page.locator(field).fill("no-such-name")
+            expect(page.locator(results)).to_have_count(0)
+            page.locator(field).fill(text)
+            expect(page.locator(results)).to_have_count(count)
+        page.locator(field).clear()
+
+    expect_results("#volumes-search", [volume_id, claim, name], "#volume-list tr", 1)
+    expect_results("#calls-volume", [volume_id, claim, name], ".call", 2)
+    expect_results("#search-volume", [volume_id, claim, name], ".card", 1)
+    expect_results("#calls-node", [node], ".call", 2)
+    expect_results("#search", [node], ".card", 1)
+    page.locator("#open-timeline").click()
+    expect_results("#timeline-volume", [volume_id, claim, name], ".event", 2)
+    expect_results("#timeline-node", [node], ".event", 2)
