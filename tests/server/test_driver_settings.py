@@ -47,11 +47,11 @@ def test_error_for_a_long_volume_id_names_max_volume_id_bytes(server):
 
 
 @pytest.mark.parametrize("cloud", ["disks: [{id: ID}]", "instances: [{id: ID, published: 1}]"])
-def test_scenario_with_a_long_volume_id_loads_with_a_warning(cloud):
+def test_scenario_with_a_long_volume_id_loads_with_a_notice(cloud):
     scenario = loads(f"scenario: ae3c9b1\ncloud:\n  {cloud.replace('ID', 'a' * 200)}")
-    (warning,) = scenario.warnings
-    assert "exceeds 128 bytes" in str(warning)
-    assert "driver.max_volume_id_bytes" in str(warning)
+    (notice,) = scenario.notices
+    assert "exceeds 128 bytes" in str(notice)
+    assert "driver.max_volume_id_bytes" in str(notice)
 
 
 def test_long_volume_id_works_when_max_volume_id_bytes_is_raised(server, tmp_path):

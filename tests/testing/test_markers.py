@@ -86,13 +86,17 @@ def test_notices_are_shown_without_failing_a_strict_test(run):
 
         @pytest.mark.mockdriver(capabilities={}, strict=True)
         def test_it(mockdriver):
-            mockdriver.cloud.SetQuota(api="attach", quota={"max_ids": 2})
+            mockdriver.cloud.ChangeInstance(id="i-worker-1", type=None)
             mockdriver.fail("Probe", code="INTERNAL", times=0, optional=True)
     """)
 
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(
-        ["*capabilities: *omits GET_CAPACITY", "*times: 0 means no limit*", "*quota.max_ids: *"]
+        [
+            "*capabilities: *omits GET_CAPACITY",
+            "*times: 0 means no limit*",
+            "*type: the value was removed*",
+        ]
     )
 
 
