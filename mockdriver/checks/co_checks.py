@@ -26,6 +26,8 @@ from mockdriver.runtime import Runtime
 class _Observed:
     parsed: Call
     origin: Origin | None = None
+    attachment: Origin | None = None
+    """The origin of the attachment that NodeStageVolume makes with `attach_on_stage`."""
 
 
 class CoChecks(CallObserver):
@@ -42,6 +44,7 @@ class CoChecks(CallObserver):
         self.origins = Origins(cloud, mounts, runtime)
 
     def watch(self, driver: DriverContext) -> None:
+        self._attaches_on_stage = driver.config.attach_on_stage
         if hasattr(self, "rules"):
             self.rules.continue_with(driver)
         else:
@@ -59,6 +62,8 @@ class CoChecks(CallObserver):
 
     def starting(self, call: _Observed, caller: RpcContext) -> None:
         call.origin = self.origins.track(caller.entry, call.parsed.request)
+        if self._attaches_on_stage and call.parsed.rpc == "NodeStageVolume":
+            call.attachment = self.origins.track(caller.entry, call.parsed.request, "attachment")
         caller.on_block = partial(self._blocking, caller.entry, call)
         if call.parsed.rpc in CHECKED_RPCS:
             self.rules.optional.start(call.parsed, caller)
@@ -76,8 +81,10 @@ class CoChecks(CallObserver):
     def succeeded(self, entry: Entry, call: _Observed, response: Message, data: bytes) -> None:
         self.rules.succeeded(entry, call.parsed, response, data, call.origin)
         self.origins.acknowledge(call.origin)
+        self.origins.acknowledge(call.attachment)
 
     def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:
         if call is not None:
             self.origins.fail(call.origin)
+            self.origins.fail(call.attachment)
         self.rules.failed(entry, None if call is None else call.parsed, error, code)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from csi_spec import csi_pb2
-from mockdriver.checks.origins import Origins, cloud_resource
+from mockdriver.checks.origins import CREATED_KINDS, Origins, cloud_resource
 from mockdriver.checks.steps import (
     MAX_RECORDS,
     SETUP,
@@ -121,7 +121,8 @@ class History:
         for item in [item for item in self._origins.leaks(after) if item.id not in self.volumes]:
             if item.rpc == "CreateVolume" and item.acknowledged:
                 self.volumes[item.id] = VolumeHistory({}, capacity_bytes=self._actual_size(item.id))
-            elif item.rpc in SETUP:
+            # The CO knows nothing of the attachment that a NodeStageVolume has made.
+            elif item.rpc in SETUP and item.kind == CREATED_KINDS[item.rpc]:
                 self.steps.adopt(item.id, Step(SETUP[item.rpc], item.node_id, item.path))
                 volume = self._volume(item.id)
                 if item.kind == "attachment":

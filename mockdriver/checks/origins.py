@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from mockdriver.cloud import Attachment, Cloud, Disk, DiskSnapshot
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import new_volumes, snapshots
-from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.access import is_attached_by_node, is_out_of_band
 from mockdriver.journal import Entry
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts.mount_table import MountTables
@@ -50,11 +50,10 @@ class Resource(NamedTuple):
     path: str = ""
 
 
-def _requested_resource(rpc: str, request: Any, node_id: str) -> Resource:
+def _requested_resource(kind: str, rpc: str, request: Any, node_id: str) -> Resource:
     """Identify the resource that a call of one of the CREATED_KINDS creates."""
-    kind = CREATED_KINDS[rpc]
     if kind == "attachment":
-        return Resource(kind, rpc, request.volume_id, request.node_id)
+        return Resource(kind, rpc, request.volume_id, getattr(request, "node_id", node_id))
     if kind == "mount":
         path = request.staging_target_path if rpc == "NodeStageVolume" else request.target_path
         return Resource(kind, rpc, request.volume_id, node_id, normalize(path))
@@ -65,7 +64,9 @@ def cloud_resource(record: object) -> Resource | None:
     """Identify a cloud record as a CSI request would. None if no CSI call can have created it."""
     match record:
         case Attachment():
-            return Resource("attachment", "ControllerPublishVolume", record.disk, record.instance)
+            by_node = is_attached_by_node(record.tags)
+            rpc = "NodeStageVolume" if by_node else "ControllerPublishVolume"
+            return Resource("attachment", rpc, record.disk, record.instance)
         case Disk() if name := record.tags.get(new_volumes.NAME_TAG):
             return Resource("volume", "CreateVolume", name)
         case DiskSnapshot() if name := record.tags.get(snapshots.GROUP_NAME_TAG):
@@ -180,16 +181,17 @@ class Origins:
         origin = self._records.get(resource)
         return origin.sequence if origin else 0
 
-    def track(self, entry: Entry, request: object) -> Origin | None:
+    def track(self, entry: Entry, request: object, kind: str = "") -> Origin | None:
         """Record a call that is about to run as the origin of the resource that it creates.
 
         Returns the new origin, or None if the RPC creates nothing. If the resource already exists,
         nothing is recorded, and the result is its existing origin, if it has one. The caller must
-        hold the in-flight lock for the resource.
+        hold the in-flight lock for the resource. `kind` overrides CREATED_KINDS.
         """
         if entry.rpc not in CREATED_KINDS:
             return None
-        resource = _requested_resource(entry.rpc, request, entry.node_id or "")
+        kind = kind or CREATED_KINDS[entry.rpc]
+        resource = _requested_resource(kind, entry.rpc, request, entry.node_id or "")
         if self._ids(resource):
             return self._records.get(resource)
         origin = Origin(resource, entry.sequence, weakref.ref(entry))
@@ -323,7 +325,9 @@ class Origins:
         with self._cloud.core as store:
             if kind == "attachment":
                 attachment = store.attachments.get((subject, node_id))
-                return [] if attachment is None or is_out_of_band(attachment.tags) else [subject]
+                if attachment is None or is_out_of_band(attachment.tags):
+                    return []
+                return [subject] if cloud_resource(attachment) == resource else []
             if kind == "volume":
                 return [disk.id for disk in store.disks_tagged((new_volumes.NAME_TAG, subject))]
             tag = snapshots.NAME_TAG if rpc == "CreateSnapshot" else snapshots.GROUP_NAME_TAG

@@ -38,6 +38,15 @@ READONLY = "csi-readonly"
 """ControllerPublishVolume stores its request in these attachment tags, which survive a restart."""
 
 
+_BY_NODE = "csi-attached-by-node"
+NODE_TAGS = {**PUBLISHED_TAGS, _BY_NODE: "true"}
+"""The tags of an attachment that NodeStageVolume makes. A publish can take it over."""
+
+
+def is_attached_by_node(tags: Mapping[str, str]) -> bool:
+    return _BY_NODE in tags and ACCESS_TYPE not in tags
+
+
 def publish_tags(access_mode: _Mode.Mode.ValueType, readonly: bool) -> Mapping[str, str]:
     return {ACCESS_MODE: name_of(access_mode), READONLY: "true" if readonly else "false"}
 

@@ -124,9 +124,7 @@ class NodeService:
         disk = self._disk(request.volume_id)
         use, key = self._volume_access(disk, request.volume_capability), (request.volume_id, path)
         table = self._mounts()
-        attaching = self._attachments and self._attachments.attached(
-            disk.id, request.volume_capability, caller
-        )
+        attaching = self._attachments and self._attachments.attached(disk.id, caller)
         with attaching or nullcontext(), table.lock:
             existing = table.staged.get(key)
             if existing is None:

@@ -79,3 +79,54 @@ def test_timed_out_stage_can_be_retried_or_undone(kubelet, rpc, left):
 
     assert kubelet.send(rpc, "a") == "OK"
     assert kubelet.listed() == left
+
+
+def test_publish_takes_over_an_attachment_of_the_node(kubelet):
+    kubelet.send("NodeStageVolume", "a")
+    assert kubelet.publish("a").ok
+
+    kubelet.send("NodeUnstageVolume", "a")
+
+    assert leaks(kubelet) == [("attachment", "ControllerPublishVolume", "a")]
+
+
+def test_attachment_of_an_abandoned_stage_is_a_leak(kubelet):
+    kubelet.control("SetTransitions", attach="5s")
+
+    kubelet.send("NodeStageVolume", "a", ImpatientPeer())
+
+    assert leaks(kubelet) == [("attachment", "NodeStageVolume", "a")]
+
+
+def test_attachment_of_a_failed_unstage_is_a_leak(kubelet):
+    kubelet.send("NodeStageVolume", "a")
+    kubelet.control("Faults.CreateFault", fault={"cloud_api": "detach", "code": "INTERNAL"})
+
+    assert kubelet.send("NodeUnstageVolume", "a") == "INTERNAL"
+    assert leaks(kubelet) == [("attachment", "NodeStageVolume", "a")]
+
+
+def leaks(driver):
+    return [
+        (item.kind, item.rpc, item.id) for item in driver.control("Journal.ExpectNoLeaks").leaks
+    ]
+
+
+@pytest.mark.slow
+def test_verdicts_survive_restarts_with_a_state_file(mockdriver_factory, tmp_path):
+    scenario = {"driver": {"attach_on_stage": True}, "cloud": {"instances": {}, "disks": "a"}}
+    driver = mockdriver_factory(scenario, serve_options=["--state", tmp_path / "db"], strict=True)
+    fields = {"volume_id": "a", "staging_target_path": str(tmp_path)}
+    driver.csi.node.NodeStageVolume(**fields, volume_capability=capability())
+    driver.restart()
+    driver.restart()
+    assert [item.kind for item in driver.control.journal.ExpectNoLeaks().leaks] == [
+        "attachment",
+        "mount",
+    ]
+
+    driver.csi.node.NodeUnstageVolume(**fields)
+    driver.csi.controller.DeleteVolume(volume_id="a")
+
+    driver.verify_rules()
+    driver.expect_no_leaks()
