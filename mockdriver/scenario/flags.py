@@ -7,7 +7,7 @@ from typing import NamedTuple, TypeVar
 
 from mockdriver.cloud import Instance, InstanceType, slots
 from mockdriver.cloud.store import Store
-from mockdriver.message_text import quoted
+from mockdriver.message_text import plural, quoted
 from mockdriver.scenario.cloud_model import (
     CloudModel,
     InstanceModel,
@@ -23,7 +23,6 @@ ATTACH_LIMIT_TYPE = "attach-limit"
 
 _SLOT_RULES = {
     "network_interfaces_share_slots": True,
-    "first_interface_uses_slot": False,
     "boot_disk_uses_slot": False,
 }
 
@@ -43,7 +42,8 @@ NO_FLAGS = Flags()
 def with_attach_limit(cloud: CloudModel, limit: int) -> CloudModel:
     """Give each node room for `limit` volumes.
 
-    Raises InvalidInput if the scenario or its provider sets another limit.
+    Raises InvalidInput if the scenario or its provider sets another limit. An export of a server
+    with this option keeps its limits instead, and gets notices.
     """
     profile = provider(cloud.provider)
     declared = {ATTACH_LIMIT_TYPE: InstanceTypeModel()} | cloud.instance_types
@@ -53,7 +53,8 @@ def with_attach_limit(cloud: CloudModel, limit: int) -> CloudModel:
     for name in (*used, *cloud.instance_types):
         own = record(InstanceType, profile.instance_type(name, declared.get(name)), name=name)
         is_real = name not in types and profile.name_parts(name) is not None
-        if is_real or _room(own) not in (None, limit):
+        is_export = ATTACH_LIMIT_TYPE in cloud.instance_types
+        if not is_export and (is_real or _room(own) not in (None, limit)):
             raise InvalidInput(
                 (),
                 f"instance type {quoted(name)} has its own limit; remove --attach-limit and set "
@@ -72,7 +73,10 @@ def limited_type(declared: InstanceTypeModel, limit: int | None) -> InstanceType
     """Give a type without `slots` enough of them for `limit` volumes and its other devices."""
     if limit is None or declared.slots is not None:
         return declared
-    model = declared.model_copy(update=_SLOT_RULES | declared.model_dump(exclude_unset=True))
+    values = _SLOT_RULES | declared.model_dump(exclude_unset=True)
+    if values["network_interfaces_share_slots"]:
+        values.setdefault("first_interface_uses_slot", False)
+    model = declared.model_copy(update=values)
     type_ = record(InstanceType, model, name="")
     devices = slots.slot_users(type_, disks=1, boot_disks=1, network_interfaces=1)
     return model.model_copy(update={"slots": limit + devices})
@@ -85,19 +89,19 @@ def limit_notices(resource: object, store: Store, limit: int | None) -> Iterator
     if isinstance(resource, Instance):
         boot_disks = sum(item.boot for item in store.attachments_on(resource.id))
         interfaces = store.interfaces_on.size(resource.id)
-        key, room = "type", _room(store.type_of(resource), boot_disks, interfaces)
+        type_ = store.type_of(resource)
+        key = "network_interfaces" if _room(type_, boot_disks) == limit else "type"
+        room = _room(type_, boot_disks, interfaces)
     elif isinstance(resource, InstanceTemplate):
-        type_ = store.instance_types[resource.type or ""]
+        type_ = store.instance_types.get(resource.type or "") or slots.UNTYPED
         key, room = "network_interfaces", _room(type_, interfaces=resource.network_interfaces)
     elif isinstance(resource, InstanceType):
         key, room = "slots", _room(resource)
     else:
         return
     if room != limit:
-        actual = "any number of" if room is None else max(0, room)
-        yield Message(
-            key, f"leaves room for {actual} volumes, but --attach-limit is {limit}", NOTICE
-        )
+        actual = "any number of volumes" if room is None else plural(max(0, room), "volume")
+        yield Message(key, f"leaves room for {actual}, but --attach-limit is {limit}", NOTICE)
 
 
 def _room(type_: InstanceType, boot_disks: int = 1, interfaces: int = 1) -> int | None:

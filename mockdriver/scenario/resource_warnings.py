@@ -74,6 +74,9 @@ class ResourceWarnings:
 
     def _instance_type(self, type_: InstanceType) -> Messages:
         yield from self._topology(type_.topology)
+        if not (type_.first_interface_uses_slot or type_.network_interfaces_share_slots):
+            text = "has no effect without network_interfaces_share_slots"
+            yield Message("first_interface_uses_slot", text, WARNING)
         if type_.slots is None and self._provider.type_by_rule(type_.name) is None:
             for key in ("gpus", "local_disks", "network_interfaces_share_slots"):
                 if getattr(type_, key) > getattr(self._provider.slot_rules, key):

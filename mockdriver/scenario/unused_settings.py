@@ -13,6 +13,7 @@ from mockdriver.scenario import instance_types
 from mockdriver.scenario.cloud_model import CloudModel, DiskModel, InstanceModel
 from mockdriver.scenario.driver_model import DriverModel, reason_problems
 from mockdriver.scenario.flags import Flags
+from mockdriver.scenario.locations import zone_in_id
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, CloudPlan, InstancePlan
 from mockdriver.scenario.provider_model import provider
@@ -205,7 +206,8 @@ def _unreached_zones(instance: InstanceModel, store: Store) -> Messages:
 def surprising_defaults(disk: DiskModel, store: Store) -> Messages:
     """Check the keys that a listed or added disk omits."""
     zones = store.disks[disk.id].zones
-    if disk.zone is None and store.instances and not any(map(store.instances_in, zones)):
+    is_default = disk.zone is None and zone_in_id(disk.id) != zones[0]
+    if is_default and store.instances and not any(map(store.instances_in, zones)):
         text = f"the disk is in {quoted(zones[0])} by default, where there is no instance"
         yield Message("zone", text, NOTICE)
     default = store.region.default_disk_type

@@ -91,8 +91,8 @@ def _resume_attach_limit(state: ServerState, limit: int) -> None:
     with state.cloud.core as store:
         if ATTACH_LIMIT_TYPE not in store.instance_types:
             store.instance_types.add(state.loaded.start.store.instance_types[ATTACH_LIMIT_TYPE])
-        resources = (store.instance_types[ATTACH_LIMIT_TYPE], *store.instances)
-        if any(any(limit_notices(item, store, limit)) for item in resources):
+        types = (store.instance_types[ATTACH_LIMIT_TYPE], *map(store.type_of, store.instances))
+        if any(any(limit_notices(item, store, limit)) for item in types):
             state.option_notices.append(
                 f"the state file keeps other limits than --attach-limit {limit}; change them with "
                 "ChangeInstanceType or ChangeInstance, or pass --reset-state"

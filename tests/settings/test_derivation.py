@@ -218,3 +218,5 @@ def test_request_that_overrides_the_attach_limit_gets_a_notice(rpc, fields, room
     server = SmallServer("cloud: {provider: aws, instances: {id: a}}", flags=Flags(3))
     notice = server.call(f"Cloud.{rpc}", **fields).notices[0]
     assert notice.endswith(f"room for {room} volumes, but --attach-limit is 3")
+    exported = server.call("State.ExportScenario").yaml
+    assert server.call("State.LoadScenario", yaml=exported).warnings == []

@@ -68,6 +68,7 @@ def messages_of(settings):
             },
             'does not change "standard_d2s_v3"',
         ),
+        ({"cloud.instance_types.t.first_interface_uses_slot": False}, "without network_interfaces"),
         (FAULT | {"faults.0.seed": 1}, "seed: has no effect"),
         (FAULT | {"faults.0.node_id": ""}, "node_id: is blank"),
     ],
