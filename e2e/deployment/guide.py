@@ -16,10 +16,13 @@ WITH_SIDECAR, WITH_OWN_ATTACHER, TRADITIONAL, _SCENARIO_LINES = (
 
 (EDIT_SCENARIO,) = (block for block in _STEPS if "rollout restart" in block.text)
 
+TEST_GUIDE = blocks_of("docs/guides/test-a-deployed-driver.md")
 
-def steps(flow: str) -> list[Block]:
-    """Return the guide's blocks for the flow `kep-6011` or `traditional`."""
-    return [block for block in _STEPS if block.attributes.get("flow", flow) == flow]
+
+def steps(flow: str, page: Sequence[Block] = _BLOCKS) -> list[Block]:
+    """Return a guide's commands for the flow `kep-6011` or `traditional`."""
+    blocks = [block for block in page if "cluster" in block.attributes]
+    return [block for block in blocks if block.attributes.get("flow", flow) == flow]
 
 
 def follow(blocks: Sequence[Block], setup: Sequence[str], kustomization: str = "") -> None:

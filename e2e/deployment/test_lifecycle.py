@@ -12,6 +12,7 @@ from cluster.objects.kinds import CLAIM, NODE, POD
 from cluster.services import cluster_dns
 from cluster.waiting import wait_until
 from e2e.deployment import guide
+from e2e.deployment.port_forward import port_forward
 from e2e.deployment.releases import release_image
 from e2e.deployment.workloads import Workloads
 
@@ -55,8 +56,19 @@ def images(installation, app):
     return {pod["spec"]["containers"][0]["image"] for pod in installation.pods(app)}
 
 
-def test_deployment_guide_shows_the_kep_6011_flow(exports):
-    guide.follow(guide.steps("kep-6011"), exports, guide.WITH_SIDECAR)
+def test_guides_show_the_kep_6011_flow(cluster, exports):
+    steps = guide.steps("kep-6011")
+    edit = steps.index(guide.EDIT_SCENARIO)
+    python_steps = [
+        block
+        for block in guide.steps("kep-6011", guide.TEST_GUIDE)
+        if block.text.startswith(("$ kubectl", "$ pytest"))
+    ]
+
+    guide.follow(steps[:edit], exports, guide.WITH_SIDECAR)
+    with port_forward(cluster, 9000) as address:  # Another test may be forwarding port 9000.
+        guide.follow(python_steps, [*exports, f"sed -i s/9000/{address.port}/ *.py"])
+    guide.follow(steps[edit:], exports, guide.WITH_SIDECAR)
 
 
 def test_deployment_guide_works_with_an_attacher_in_place_of_the_sidecar(cluster, exports):

@@ -14,7 +14,6 @@ from tests.go.go_commands import go_variables
 from tools.go_toolchain import go
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
-TEST_GUIDE = blocks_of("docs/guides/test-a-deployed-driver.md")
 FULL_OVERLAY, KEP_OVERLAY = (
     block for block in blocks_of("docs/reference/manifests.md") if "cluster" in block.attributes
 )
@@ -44,7 +43,7 @@ def go_exports():
 
 
 def port_forward_loop():
-    (loop,) = (block.text for block in TEST_GUIDE if block.language == "sh")
+    (loop,) = (block.text for block in guide.TEST_GUIDE if block.language == "sh")
     return [
         f"({loop}) >forward.log 2>&1 &",
         "until grep -qs Forwarding forward.log; do sleep 0.1; done",
@@ -70,7 +69,7 @@ def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start,
     # To save an installation, the guide for tests runs before the scenario is replaced.
     steps = guide.steps("traditional")
     edit = steps.index(guide.EDIT_SCENARIO)
-    tests = [block for block in TEST_GUIDE if "cluster" in block.attributes]
+    tests = guide.steps("traditional", guide.TEST_GUIDE)
 
     guide.follow(steps[:edit], exports(run), guide.TRADITIONAL)
     guide.follow(tests, [*exports(run), *port_forward_loop()])
