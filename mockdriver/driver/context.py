@@ -154,8 +154,9 @@ class DriverContext:
             self.contents.copy(dict(zip(source_ids, ids, strict=True)))
             yield ids
         finally:
-            for id in () if token.committed else ids:
-                self.contents.remove(id)
+            if not token.committed:
+                for id in ids:
+                    self.contents.remove(id)
 
     @contextmanager
     def deleting(self, ids: Sequence[str], caller: RpcContext) -> Iterator[ClientToken]:
@@ -171,5 +172,6 @@ class DriverContext:
             yield token
         finally:
             del self._deletions[caller]
-            for id in ids if token.committed else ():
-                self.contents.remove(id)
+            if token.committed:
+                for id in ids:
+                    self.contents.remove(id)

@@ -241,8 +241,10 @@ def _snapshots(ids: set[str], store: Store) -> list[DiskSnapshot]:
         for snapshot in store.removed_snapshots
         if not ids.isdisjoint((snapshot.id, snapshot.disk, snapshot.tags.get(GROUP_TAG)))
     ]
+    if not store.snapshots:
+        return removed
     existing: dict[int, DiskSnapshot] = {}
-    for id in ids if store.snapshots else ():
+    for id in ids:
         existing.update(store.snapshots_mentioning.by_position(id))
         if id in store.snapshots:
             existing[store.snapshots.position(id)] = store.snapshots[id]
