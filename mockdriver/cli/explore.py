@@ -164,8 +164,8 @@ def _template(text: str) -> str:
     type=rpc_pattern,
     metavar="PATTERN",
     multiple=True,
-    help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
-    "the node lookups]",
+    help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, "
+    "NodeGetInfo and ControllerGetNodeInfo]",
 )
 @_option(
     "--kind",

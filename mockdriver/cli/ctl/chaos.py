@@ -45,8 +45,8 @@ def pattern(text: str) -> str:
     "--rpc",
     type=pattern,
     multiple=True,
-    help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
-    "the node lookups]",
+    help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, "
+    "NodeGetInfo and ControllerGetNodeInfo]",
 )
 @click.option("--max-delay", type=Duration(), default="20s", help="The longest delay; 0 for none.")
 @click.option(
