@@ -46,6 +46,7 @@ from mockdriver.cloud.resources import (
     Zone,
     to_gib,
 )
+from mockdriver.cloud.sessions import record_driver_removals
 from mockdriver.cloud.store import Store
 from mockdriver.cloud.tables import Table
 
@@ -294,6 +295,7 @@ class CloudApi:
                 # The caller will wait for the detach. If the server has too many blocked calls,
                 # this raises and the detach is rolled back.
                 caller.reserve()
+            record_driver_removals(store)
             return detaching
 
     def create_disk(
@@ -353,6 +355,7 @@ class CloudApi:
             if instances:
                 raise DiskInUse(id, instances)
             store.disks.remove(disk.id)
+            record_driver_removals(store)
 
     def modify_disk(
         self,

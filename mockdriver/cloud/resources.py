@@ -177,6 +177,8 @@ class SessionChange:
     """The id of a removed or detached resource, followed by its instance if it has one."""
     previous_owner: str = ""
     previous_transition: Transition | None = None
+    last_positions: Mapping[str, int] = field(default_factory=dict)
+    """For a session's start: the position of the newest disk and attachment, by kind."""
 
     @property
     def owner(self) -> str:

@@ -3,7 +3,8 @@
 A session is one test's use of a shared server. It owns the disks, attachments and network
 interfaces that it adds, and `undo` removes nothing else. Putting a resource back is not adding it:
 what was removed out of band while the session was open returns to its previous owner, if it had
-one. So does what another open session has removed.
+one. So does what another open session has removed, and what the driver has removed if it existed
+when an open session started.
 
 The changes are recorded in the store, in the transaction that makes them, so the record survives a
 restart exactly if the change does.
@@ -51,7 +52,7 @@ class SessionOperator(Operator):
         with self._core as store:
             for name, transition in transitions.items():
                 previous = getattr(store.region.transitions, name)
-                _append(store, self._session, name, previous)
+                _append(store, self._session, name, previous_transition=previous)
                 _set_transition(store, name, transition)
 
     def remove_network_interfaces(
@@ -145,6 +146,21 @@ def _record(store: Store, session: str) -> None:
             store.session_changes.put(SessionChange(owner, kind, position))
 
 
+def record_driver_removals(store: Store) -> None:
+    """Record what this transaction of the cloud API has removed, if it is older than a session.
+
+    The other removals are left out, because a killed test's session never ends.
+    """
+    if not store.session_changes:
+        return
+    for table, position, previous in store.undo_log():
+        is_older = any(
+            position <= change.last_positions.get(table.kind, 0) for change in store.session_changes
+        )
+        if is_older and previous is not None and _is_removal(store, previous, table.at(position)):
+            _record_removal(store, "", table, position, previous)
+
+
 def _is_removal(store: Store, previous: Resource, current: Resource | None) -> bool:
     """Count a slow detach when it starts, and its end only if a forced attach replaces it."""
     if _is_detaching(previous):
@@ -183,12 +199,13 @@ def _start_of(store: Store, session: str) -> int:
     for order, change in store.session_changes.items():
         if (change.kind, change.session) == (_OPENED, session):
             return order
-    return _append(store, session, _OPENED)
+    positions = {table.kind: table.last_position for table in (store.disks, store.attachments)}
+    return _append(store, session, _OPENED, last_positions=positions)
 
 
-def _append(store: Store, session: str, kind: str, transition: Transition | None = None) -> int:
+def _append(store: Store, session: str, kind: str, **fields: Any) -> int:
     order = store.session_changes.last_position + 1
-    store.session_changes.put(SessionChange(session, kind, order, previous_transition=transition))
+    store.session_changes.put(SessionChange(session, kind, order, **fields))
     return order
 
 

@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 
+from csi_spec import csi_pb2
 from mockdriver.cloud import NetworkInterface
 from mockdriver.cloud.errors import CloudError, TooManyFreeSlots
 from mockdriver.cloud.resources import SessionChange
@@ -13,6 +14,7 @@ from mockdriver.control.errors import SharedState
 from mockdriver.control.services import DESCRIPTORS
 from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
+from tests.driver.small_driver import Aborted
 from tests.seeds import seed_batches
 
 SCENARIO = """\
@@ -62,8 +64,14 @@ def random_request(random):
     return random.choice(list(requests.items()))
 
 
+def random_csi_removal(random):
+    node, disk = random.choice(["n1", "n2"]), random.choice("abcxy")
+    unpublish = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=disk, node_id=node)
+    return random.choice([unpublish, csi_pb2.DeleteVolumeRequest(volume_id=disk)])
+
+
 def run_model(random, server):
-    """Change the cloud through several sessions and without one, with crashes in between."""
+    """Change the cloud with sessions, without one and through CSI, with crashes in between."""
     seen = resources(server)
     # By session: what existed at its start, what it has added, and what was never there before.
     found, added, new = {}, {"": set()}, {"": set()}
@@ -83,6 +91,10 @@ def run_model(random, server):
             attached = {("disk", item[1]) for item in after if item[0] == "attachment"}
             assert new[token] & after <= attached
             del found[token]
+        elif draw < 0.32:
+            own = set()
+            with suppress(Aborted):
+                server.csi(random_csi_removal(random))
         else:
             rpc, fields = random_request(random)
             with suppress(CloudError):
@@ -115,6 +127,25 @@ def test_attachment_that_is_put_back_after_a_slow_detach_stays(is_own_removal):
     close(server, token)
 
     assert resources(server) == before
+    assert not server.cloud.core.store.session_changes
+
+
+@pytest.mark.parametrize("existed", [True, False])
+def test_volume_that_the_co_removed_stays_only_if_it_existed_before(existed, tmp_path):
+    server = PersistedServer(tmp_path / "state", SCENARIO)
+    token = None if existed else connect(server)
+    empty = resources(server)
+    server.call("Cloud.Attach", instance="n2", disk="x", published=True)
+    before, token = resources(server), token or connect(server)
+
+    server.csi(csi_pb2.ControllerUnpublishVolumeRequest(volume_id="x", node_id="n2"))
+    server.csi(csi_pb2.DeleteVolumeRequest(volume_id="x"))
+    server = PersistedServer(server.crash(), SCENARIO)
+    assert len(server.cloud.core.store.session_changes) == (3 if existed else 1)
+    server.call("Cloud.Attach", session=token, instance="n2", disk="x")
+    close(server, token)
+
+    assert resources(server) == (before if existed else empty)
     assert not server.cloud.core.store.session_changes
 
 
