@@ -96,7 +96,8 @@ def limit_notices(resource: object, store: Store, limit: int | None) -> Iterator
         type_ = store.instance_types.get(resource.type or "") or slots.UNTYPED
         key, room = "network_interfaces", _room(type_, interfaces=resource.network_interfaces)
     elif isinstance(resource, InstanceType):
-        key, room = "slots", _room(resource)
+        gets_boot_disk = bool(store.region.id_formats.boot_disk)
+        key, room = "slots", _room(resource, boot_disks=int(gets_boot_disk))
     else:
         return
     if room != limit:

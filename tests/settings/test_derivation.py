@@ -205,6 +205,12 @@ def test_attach_limit_keeps_the_other_settings_of_a_type(type_, probe, expected)
     assert observe(probe, SmallServer(text, flags=Flags(3))) == expected
 
 
+def test_notice_for_a_type_assumes_no_boot_disk_without_a_provider():
+    server = SmallServer("cloud: {instances: {id: a}}", flags=Flags(3))
+    [notice] = server.call("Cloud.AddInstanceType", instance_type={"name": "t", "slots": 5}).notices
+    assert notice.endswith("room for 5 volumes, but --attach-limit is 3")
+
+
 @pytest.mark.parametrize(
     ("rpc", "fields", "room"),
     [
