@@ -160,7 +160,7 @@ func (report *report) logTimeline(field, id string) {
 	if timeline.Incomplete != "" {
 		title += fmt.Sprintf(" (incomplete: %s)", timeline.Incomplete)
 	}
-	if len(timeline.Events) == 0 {
+	if len(timeline.Events) == 0 && timeline.Incomplete != "" {
 		report.t.Log(reportLine(title + ": no events"))
 	}
 	report.logEvents(title, timeline.Events, timeline.Total)

@@ -10,6 +10,7 @@ from typing import Annotated, Any
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
 from mockdriver.control.messages import DEFAULT_TIMEOUT, message, to_dict
+from mockdriver.control.session_scope import Session
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
@@ -83,9 +84,9 @@ class JournalService:
         )
 
     def ExpectCalls(
-        self, request: pb.ExpectCallsRequest, caller: CallContext
+        self, request: pb.ExpectCallsRequest, caller: CallContext, session: Session | None = None
     ) -> pb.ExpectCallsResponse:
-        verdict = _evaluate(request, self._journal)
+        verdict = _evaluate(request, self._journal, is_shared=session is not None)
         # `nearest` lists the calls that almost matched, closest first, so the size limit drops the
         # least useful ones.
         return message(
@@ -98,11 +99,11 @@ class JournalService:
         )
 
     def WaitForCalls(
-        self, request: pb.WaitForCallsRequest, caller: CallContext
+        self, request: pb.WaitForCallsRequest, caller: CallContext, session: Session | None = None
     ) -> pb.WaitForCallsResponse:
         calls = wait_for_calls(
             self._journal,
-            _parse_filter(request.filter, "filter"),
+            _parse_filter(request.filter, "filter", is_shared=session is not None),
             caller,
             self._runtime,
             count=request.count or 1,
@@ -146,25 +147,27 @@ def call_to_message(call: Entry, runtime: Runtime) -> pb.Call:
     return converted
 
 
-def _parse_filter(proto: pb.CallFilter, *location: str | int) -> CallFilter:
+def _parse_filter(
+    proto: pb.CallFilter, *location: str | int, is_shared: bool = False
+) -> CallFilter:
     """Parse a filter. Validation errors are reported under `location`."""
     try:
-        return CallFilter(**to_dict(proto))
+        return CallFilter(**to_dict(proto), is_shared=is_shared)
     except InvalidInput as invalid:
         raise invalid.inside(*location) from None
 
 
-def _evaluate(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
+def _evaluate(request: pb.ExpectCallsRequest, journal: Journal, *, is_shared: bool) -> Verdict:
     expectations = to_dict(request, "filter")
     if len(expectations) != 1:
         kinds = ", ".join(name for name in request.DESCRIPTOR.fields_by_name if name != "filter")
         actual = " and ".join(expectations) or "none"
         problem = f"exactly one of {kinds} is required, got {actual}"
         raise InvalidInput(("expectation",), problem)
-    call_filter = _parse_filter(request.filter, "filter")
+    call_filter = _parse_filter(request.filter, "filter", is_shared=is_shared)
     if request.in_this_order:
         steps = [
-            _parse_filter(step, "in_this_order", index)
+            _parse_filter(step, "in_this_order", index, is_shared=is_shared)
             for index, step in enumerate(request.in_this_order)
         ]
         return in_this_order(journal, call_filter, steps)

@@ -16,6 +16,7 @@ from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
+from mockdriver.validation.id_fields import selects_volume
 from mockdriver.validation.keys import keyword
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
@@ -38,6 +39,7 @@ class CallFilter:
     call whose client timed out also matches DEADLINE_EXCEEDED (see `Entry.codes`).
     `request` and `response` map field paths to patterns (see `faults.field_paths`). `message` and
     `note` match substrings. Calls with a sequence number up to `after` are ignored entirely.
+    `is_shared` means that the journal also has the calls of other tests.
 
     Raises InvalidInput for an RPC, service, code, field or value that CSI does not define.
     """
@@ -55,6 +57,7 @@ class CallFilter:
         after: int = 0,
         message: str = "",
         note: str = "",
+        is_shared: bool = False,
     ) -> None:
         service = keyword(service.removeprefix("csi.v1."), csi_pb2.DESCRIPTOR.services_by_name)
         self.code, self.after = keyword(code_name(code), (RUNNING, f"!{RUNNING}")), after
@@ -86,6 +89,7 @@ class CallFilter:
         ]
         self.conditions += field_conditions
         self._request, self._response = request, response
+        self._is_shared = is_shared
 
     def matches(self, call: Entry) -> bool:
         if call.sequence <= self.after:
@@ -140,9 +144,13 @@ class CallFilter:
         """Return the closest matches, best first, and a description of how they differ.
 
         Calls are ranked by the number of conditions they meet, then by recency. Calls in `without`
-        and calls up to `after` are excluded.
+        and calls up to `after` are excluded. So are those that probably belong to another test.
         """
         excluded = {call.sequence for call in without}
+        none_found = "there are no other calls"
+        if self._is_shared and (own := self._own_resource()):
+            calls = filter(own.is_met, calls)
+            none_found += f" of that RPC with that {own.name}"
 
         def rank(call: Entry) -> tuple[int, int]:
             return sum(item.is_met(call) for item in self.conditions), call.sequence
@@ -152,7 +160,15 @@ class CallFilter:
             MAX_NEAREST, (call for call in candidates if call.sequence not in excluded), key=rank
         )
         lines = "; ".join(map(self._describe_mismatch, closest[:_MAX_DESCRIBED]))
-        return tuple(closest), f"nearest: {lines}" if closest else "there are no other calls"
+        return tuple(closest), f"nearest: {lines}" if closest else none_found
+
+    def _own_resource(self) -> Condition | None:
+        """Return the condition on the request's volume, or else the one on its node."""
+        for item in self.conditions:
+            side, _, field = item.name.partition(".")
+            if side == "request" and selects_volume(field):
+                return item
+        return next((item for item in self.conditions if item.name == "node_id"), None)
 
     def _describe_mismatch(self, call: Entry) -> str:
         unmet = [condition for condition in self.conditions if not condition.is_met(call)]

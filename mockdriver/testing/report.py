@@ -75,7 +75,7 @@ class _Report:
 
     def _timeline(self, timeline: Timeline) -> str:
         repeated = sum(_key(event) in self._shown for event in timeline.events)
-        if repeated and repeated == len(timeline.events):
+        if repeated == len(timeline.events) and (repeated or not timeline.original.incomplete):
             return ""
         lines = list(timeline._lines(self._event_lines))
         if repeated:

@@ -24,6 +24,9 @@ ID_LISTS = {
 }
 """The same for fields that hold a list of IDs."""
 
+CLAIM_NAME = "csi.storage.k8s.io/pvc/name"
+"""The parameter that external-provisioner adds with --extra-create-metadata."""
+
 _KINDS = {fold(field): kind for field, kind in (ID_FIELDS | ID_LISTS).items()}
 _USER_MAPS = re.compile(r"tags|secrets|segments|\w*(parameters|context|topology)")
 _WORD = re.compile(r"[a-z][a-z0-9]*")
@@ -35,3 +38,8 @@ def kind_of(field_path: str) -> str | None:
     if not words or any(map(_USER_MAPS.fullmatch, words[:-1])):
         return None
     return _KINDS.get(words[-1])
+
+
+def selects_volume(field_path: str) -> bool:
+    """Return whether a field of a CSI request holds a volume's ID, its name or its claim's name."""
+    return kind_of(field_path) == VOLUME or field_path == "name" or CLAIM_NAME in field_path

@@ -4,6 +4,7 @@ from contextlib import suppress
 
 import pytest
 
+from mockdriver.client import ControlError
 from mockdriver.testing import CallsNotAsExpected, CsiError, connect
 from mockdriver.testing.report import sections
 
@@ -39,9 +40,47 @@ def test_connected_report_starts_with_the_tests_own_volume(mockdriver, clue):
     (_, own), *others = sections(driver, failure, "['mine']" if clue == "fixture" else "")
 
     assert own.startswith("timeline of volume mine")
-    assert "other-" not in own
+    assert "other-" not in failure + own
     assert "CloseSession" not in own or clue == "disk"
     assert ["other tests" in title for title, _ in others] == ([] if volume else [True])
+
+
+def test_connected_report_shows_its_unfired_fault_and_none_for_another_claim(mockdriver):
+    claim = "csi.storage.k8s.io/pvc/name"
+    with connect(mockdriver.endpoint) as driver:
+        for name in ("mine", "other"):
+            mockdriver.fail(
+                "CreateVolume",
+                name=f"for-{name}",
+                request={f"parameters.{claim}": name},
+                calls=2,
+                code="INTERNAL",
+            )
+        volume = mockdriver.csi.controller.CreateVolume(
+            name="pvc-1", volume_capabilities=[MOUNT], parameters={claim: "mine"}
+        ).volume.volume_id
+        unfired = driver.fail(
+            PUBLISH, request={"volume_id": volume}, node_id="i-worker-2", code="INTERNAL"
+        )
+        publish(mockdriver, volume)
+
+        [(_, timelines)] = sections(driver, "timed out")
+
+    assert f"CreateFault name={unfired.name}" in timelines
+    assert "for-mine" in timelines
+    assert "for-other" not in timelines
+    assert "no events" not in timelines
+
+
+def test_connected_wait_describes_only_calls_for_its_volume(mockdriver):
+    mockdriver.cloud.AddDisk(id="mine")
+    with connect(mockdriver.endpoint) as driver:
+        publish(mockdriver, "mine")
+        publish(mockdriver, "other")
+        query = driver.calls(PUBLISH, request={"volume_id": "mine"}, code="NOT_FOUND")
+
+        with pytest.raises(ControlError, match=r"nearest: call \d+, ControllerPublishVolume OK$"):
+            query.wait(timeout_seconds=0.01)
 
 
 def test_report_shows_each_call_once_and_no_empty_section(mockdriver):

@@ -20,7 +20,7 @@ from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
 from mockdriver.journal.polling import LOOKUP_RPCS, POLLING_RPCS
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.id_fields import GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
+from mockdriver.validation.id_fields import CLAIM_NAME, GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
 
 _PATHS = {
     **ID_FIELDS,
@@ -47,6 +47,8 @@ class References(NamedTuple):
     snapshots: tuple[str, ...]
     name: str
     """The name in a CreateVolume request."""
+    claim: str
+    """The claim's name in its parameters."""
     created: str
     """The volume ID in a CreateVolume response."""
     sources: tuple[tuple[str, str], ...]
@@ -298,6 +300,7 @@ def _decode(entry: Entry) -> References:
         volumes=volumes,
         snapshots=_values(request, *_SNAPSHOT_FIELDS),
         name=getattr(request, "name", "") if entry.rpc == "CreateVolume" else "",
+        claim=getattr(request, "parameters", {}).get(CLAIM_NAME, ""),
         created="".join(_values(response, "volume.volume_id")),
         sources=tuple(sources),
         snapshot_name=getattr(request, "name", "") if "Snapshot" in entry.rpc else "",

@@ -23,7 +23,7 @@ from mockdriver.control.status import CODES
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.message_text import plural, truncated
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
+from mockdriver.validation.id_fields import NODE, VOLUME, kind_of, selects_volume
 
 MAX_CHANGES = 10_000
 MAX_SUMMARY_CHARACTERS = 1_000
@@ -191,7 +191,8 @@ def names_fault(request: Any, fault: FaultModel) -> bool:
 
 def _with_fault(change: Change, fault: Any) -> Change:
     named = {kind_of(field): str(value) for field, value in sorted(fault.request.items())}
-    volume = named.get(VOLUME) or str(fault.request.get("name", ""))
+    names = (str(value) for field, value in fault.request.items() if selects_volume(field))
+    volume = named.get(VOLUME) or min(names, default="")
     node = fault.node_id or named.get(NODE, "")
     return replace(change, fault=fault.name, fault_rpc=fault.rpc, node=node, volume=volume)
 

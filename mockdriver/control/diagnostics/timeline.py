@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from functools import cached_property
 
 from mockdriver.control.diagnostics.call_index import CallIndex, IndexedCall
 from mockdriver.control.diagnostics.changes import Change
@@ -23,7 +24,7 @@ class Selection:
         self._node = node
         ids = index.ids_of(volume)
         self._volumes = {*ids, volume} if volume else set()
-        self._volume_names = {index.names.get(id, id) for id in self._volumes}
+        self._index = index
         self.calls = [call for call in index.calls if self._includes_call(call)]
         if node and not volume:
             self._add_detaches_from_all_nodes(index)
@@ -92,10 +93,19 @@ class Selection:
     def _could_fire(self, fault: Change) -> bool:
         if not fault.node and not fault.volume:
             return _matches_any(fault.fault_rpc, self._rpcs)
-        volumes = self._volumes | self._volume_names or {
-            id for call in self.calls for id in call.volumes
-        }
-        return _matches_any(fault.node, self._nodes) and _matches_any(fault.volume, volumes)
+        # A fault on this very volume may explain a failure even if it names another node.
+        if self._volumes and fault.volume in self._volume_names:
+            return True
+        return _matches_any(fault.node, self._nodes) and _matches_any(
+            fault.volume, self._volume_names
+        )
+
+    @cached_property
+    def _volume_names(self) -> set[str]:
+        """The IDs, the CSI names and the claims' names by which a fault can select the volumes."""
+        ids = self._volumes or {id for call in self.calls for id in call.volumes}
+        names = {self._index.names.get(id, id) for id in self._volumes}
+        return ids | names | {call.references.claim for call in self.calls} - {""}
 
 
 def _matches_any(pattern: str, names: Collection[str]) -> bool:
