@@ -32,6 +32,7 @@ wait() {
 preload_ctl() {
     __script=$HOME/tests/docs/preloaded_ctl.py
     start_server python -P "$__script" serve "$HOME/ctl.sock"
+    disown   # A page's `wait` is for its own jobs.
     mockdriver() {
         if [ "$1" = ctl ]; then
             python -IS "$__script" run "$HOME/ctl.sock" "$@"

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from tests.docs.blocks import ROOT, RULE_EXAMPLES, Block, blocks_of
+from tests.docs.blocks import ROOT, Block, blocks_of
 from tests.serving import environment, serving
 from tools.go_programs import BINARIES, names, program
 
@@ -45,8 +45,8 @@ PAUSES = {
 }
 """Shell code to run after a command succeeds, by the start of that command."""
 
-PRELOADED = {RULE_EXAMPLES}
-"""Pages that run `mockdriver ctl` too often to start a new interpreter each time."""
+_MAX_CTL_INTERPRETERS = 3
+"""A page with more `mockdriver ctl` commands than this runs them through `preloaded_ctl.py`."""
 
 
 @dataclass(frozen=True)
@@ -152,7 +152,10 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         if any(command.text.startswith("mockdriver serve") for command in commands):
             assert not server, "a page that starts its own servers cannot also use server="
             socket = str(directory / "default.sock")
-        if PRELOADED & {command.document for command in commands}:
+        if (
+            sum(command.text.count("mockdriver ctl") for command in commands)
+            > _MAX_CTL_INTERPRETERS
+        ):
             before += "\npreload_ctl"
         return _run(commands, directory, socket, before)
 
