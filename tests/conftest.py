@@ -5,15 +5,18 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import subprocess
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from functools import cache
+from types import SimpleNamespace
 from typing import Any, Protocol
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.extended import mark_extended
+from tests.forking import ForkedProcess
 from tests.seeds import examples
 from tests.serving import RUNNING, ServerHandle, serving
 from tools import prerequisites
@@ -91,6 +94,16 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 @cache
 def _unavailable_reason(marker: str) -> str | None:
     return prerequisites.BY_MARKER[marker].unavailable_reason()
+
+
+@pytest.fixture(autouse=True)
+def _fork_drivers(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Make `mockdriver.testing` fork its servers, which saves half a second for each start."""
+    with pytest.MonkeyPatch.context() as patch:
+        if not any(map(request.node.get_closest_marker, ("mounts", "new_interpreter"))):
+            forking = SimpleNamespace(Popen=ForkedProcess, PIPE=subprocess.PIPE)
+            patch.setattr("mockdriver.testing.process.subprocess", forking)
+        yield
 
 
 class Serve(Protocol):

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import IO
 
@@ -143,19 +144,18 @@ def _process(
     process: Process
     with (directory / "stdout").open("wb") as out, (directory / "stderr").open("wb") as log:
         same_path = variables.get("PATH") == os.environ.get("PATH")
-        if stdout is None and same_path and "PYTHONIOENCODING" not in variables:
-            process = ForkedProcess(arguments, directory, variables, share_mounts=share_mounts)
-        else:
-            # A forked process cannot apply `stdout`, PATH or PYTHONIOENCODING, because they are
-            # read at startup. Start a new interpreter instead.
-            process = subprocess.Popen(
-                [sys.executable, "-m", "mockdriver", *arguments],
-                cwd=directory,
-                env=variables,
-                stdin=subprocess.DEVNULL,
-                stdout=stdout or out,
-                stderr=log,
-            )
+        # A forked process cannot apply `stdout`, PATH or PYTHONIOENCODING, because they are read at
+        # startup.
+        can_fork = stdout is None and same_path and "PYTHONIOENCODING" not in variables
+        start = partial(ForkedProcess, share_mounts=share_mounts) if can_fork else subprocess.Popen
+        process = start(
+            [sys.executable, "-m", "mockdriver", *arguments],
+            cwd=directory,
+            env=variables,
+            stdin=subprocess.DEVNULL,
+            stdout=stdout or out,
+            stderr=log,
+        )
     try:
         yield process
     finally:
