@@ -17,15 +17,7 @@ from typing import IO
 from mockdriver.cli import main
 
 _fork_server = multiprocessing.get_context("forkserver")
-_fork_server.set_forkserver_preload(
-    [
-        "mockdriver.cli.agent",
-        "mockdriver.cli.serve",
-        "mockdriver.dashboard.app",
-        "mockdriver.metrics.metrics",
-        "pytest",  # multiprocessing imports the parent's main module in every child.
-    ]
-)
+_fork_server.set_forkserver_preload(["tests.fork_parent"])
 
 
 class ForkedProcess:
