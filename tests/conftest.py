@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from functools import cache
+from multiprocessing import forkserver
 from types import SimpleNamespace
 from typing import Any, Protocol
 
@@ -99,6 +100,7 @@ def _unavailable_reason(marker: str) -> str | None:
 @pytest.fixture(autouse=True)
 def _fork_drivers(request: pytest.FixtureRequest) -> Iterator[None]:
     """Make `mockdriver.testing` fork its servers, which saves half a second for each start."""
+    forkserver.ensure_running()  # before a test can change the environment that it inherits
     with pytest.MonkeyPatch.context() as patch:
         if not any(map(request.node.get_closest_marker, ("mounts", "new_interpreter"))):
             forking = SimpleNamespace(Popen=ForkedProcess, PIPE=subprocess.PIPE)
