@@ -154,10 +154,12 @@ def record_driver_removals(store: Store) -> None:
     if not store.session_changes:
         return
     for table, position, previous in store.undo_log():
-        is_older = any(
-            position <= change.last_positions.get(table.kind, 0) for change in store.session_changes
-        )
-        if is_older and previous is not None and _is_removal(store, previous, table.at(position)):
+        if not (
+            isinstance(previous, Resource) and _is_removal(store, previous, table.at(position))
+        ):
+            continue
+        starts = (change.last_positions.get(table.kind, 0) for change in store.session_changes)
+        if any(position <= start for start in starts):
             _record_removal(store, "", table, position, previous)
 
 
