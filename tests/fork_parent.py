@@ -5,6 +5,7 @@ from importlib import import_module
 
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.loader import load
+from mockdriver.scenario.shipped import DEFAULT
 
 for name in (
     "mockdriver.cli.agent",
@@ -17,7 +18,7 @@ for name in (
     import_module(name)
 
 # pydantic builds a schema when it is first used, which is most of a forked server's startup.
-load("kep-6011-example")
+load(DEFAULT)
 DriverModel()
 
 gc.freeze()

@@ -152,10 +152,8 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         if any(command.text.startswith("mockdriver serve") for command in commands):
             assert not server, "a page that starts its own servers cannot also use server="
             socket = str(directory / "default.sock")
-        if (
-            sum(command.text.count("mockdriver ctl") for command in commands)
-            > _MAX_CTL_INTERPRETERS
-        ):
+        ctl_commands = sum(command.text.count("mockdriver ctl") for command in commands)
+        if ctl_commands > _MAX_CTL_INTERPRETERS:
             before += "\npreload_ctl"
         return _run(commands, directory, socket, before)
 
