@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 import psutil
 import pytest
 
+from tests.explore import orchestrator
 from tests.requests import CAPABILITY
 from tests.serving import environment
 from tests.waiting import TIMEOUT_SECONDS, wait_until
@@ -23,10 +24,11 @@ ORCHESTRATOR = [sys.executable, str(Path(__file__).with_name("orchestrator.py"))
 
 @pytest.fixture
 def explore(tmp_path):
-    def run(options, command):
-        command = [*ORCHESTRATOR, command] if isinstance(command, str) else command
+    """Like `run_explore`, but `explore` and the orchestrator run in their own processes."""
+
+    def run(options, bug):
         return subprocess.run(
-            [*EXPLORE, *shlex.split(options), "--", *command],
+            [*EXPLORE, *shlex.split(options), "--", *ORCHESTRATOR, bug],
             cwd=tmp_path,
             env=environment(),
             capture_output=True,
@@ -56,7 +58,6 @@ def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
     assert "[45/45] DeleteVolume:1:timeout-then-refused: passed" in result.stderr
 
 
-@pytest.mark.extended_except("new-name-on-retry")
 @pytest.mark.parametrize(
     ("bug", "rpc", "fault", "problem"),
     [
@@ -76,13 +77,11 @@ def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
         ("never-deletes", "NodeUnstage*", "without faults", ("leak", "CreateVolume")),
     ],
 )
-def test_planted_bug_is_found_confirmed_and_reproducible(
-    explore, tmp_path, bug, rpc, fault, problem
-):
-    result = explore(f"-o json --rpc {rpc}", bug)
+def test_planted_bug_is_found_and_confirmed(explore_json, tmp_path, bug, rpc, fault, problem):
+    report = explore_json(f"--rpc {rpc}", f"orchestrator {bug}")
 
-    finding = json.loads(result.stdout)["findings"][0]
-    assert (result.returncode, finding["faults"][0], finding["confirmed"]) == (1, fault, True)
+    finding = report["findings"][0]
+    assert (report["exit_code"], finding["faults"][0], finding["confirmed"]) == (1, fault, True)
     assert {"category": problem[0], "subject": problem[1]} in finding["problems"]
     assert "CreateVolume" in (tmp_path / finding["directory"] / "calls.txt").read_text()
     timeline = (tmp_path / finding["directory"] / "timeline.txt").read_text()
@@ -90,6 +89,15 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
     assert "CreateVolume" in timeline
     assert ("fault: explore" in timeline) == (fault != "without faults")
     assert "CreateFault" not in timeline
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("bug", "fault"),
+    [("new-name-on-retry", "CreateVolume:1:lost"), ("never-deletes", "without faults")],
+)
+def test_printed_command_reproduces_the_finding(explore, tmp_path, bug, fault):
+    finding = json.loads(explore("-o json --rpc CreateVolume", bug).stdout)["findings"][0]
 
     again = subprocess.run(
         ["sh", "-c", finding["reproduce"]],
@@ -114,32 +122,27 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
         ),
     ],
 )
-def test_summary_counts_the_runs_by_outcome(explore, options, bug, summary):
-    assert explore(options, bug).stdout.splitlines()[-1] == summary
+def test_summary_counts_the_runs_by_outcome(run_explore, options, bug, summary):
+    assert run_explore(options, f"orchestrator {bug}").stdout.splitlines()[-1] == summary
 
 
-def test_saved_scenario_reproduces_the_finding(explore, mockdriver_factory, tmp_path):
-    explore("--only NodeUnstageVolume:1:twice", "ignores-failed-unstage")
+def test_saved_scenario_reproduces_the_finding(run_explore, mockdriver_factory, tmp_path):
+    run_explore("--only NodeUnstageVolume:1:twice", "orchestrator ignores-failed-unstage")
     driver = mockdriver_factory(tmp_path / "findings/NodeUnstageVolume-1-twice/scenario.yaml")
 
-    subprocess.run(
-        [*ORCHESTRATOR, "ignores-failed-unstage"],
-        env=environment({"CSI_ENDPOINT": driver.endpoint}),
-        check=True,
-    )
+    orchestrator.main(driver.endpoint, "ignores-failed-unstage")
 
     with pytest.raises(AssertionError, match="teardown-order"):
         driver.verify_rules()
 
 
-@pytest.mark.extended_except(every=3)
 @pytest.mark.parametrize(
     ("options", "exit_code"), [("", 0), ("--strict", 1), ("--strict --ignore volume", 0)]
 )
 def test_leaked_volume_whose_id_the_co_never_received_fails_only_in_strict_mode(
-    explore, options, exit_code
+    run_explore, options, exit_code
 ):
-    assert explore(f"--only CreateVolume:1:outage {options}", "correct").returncode == exit_code
+    assert run_explore(f"--only CreateVolume:1:outage {options}").exit_code == exit_code
 
 
 @pytest.mark.extended
@@ -163,35 +166,38 @@ def test_orchestrator_that_retries_through_an_outage_does_not_hang(explore):
     assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n")
 
 
-@pytest.mark.extended_except(every=9)
 @pytest.mark.parametrize(
     ("options", "command", "error"),
     [
-        ("", ["sh", "-c", "echo broken; exit 3"], "the command exited with 3\nbroken"),
-        ("", ["true"], "the command made no CSI call"),
-        ("", ["./missing"], "No such file or directory"),
-        ("--rpc Node* --rpc CreateSnapshot", "correct", "faults apply to: CreateSnapshot"),
-        ("--rpc CreateVolum", "correct", 'did you mean "CreateVolume"?'),
-        ("--ignore teardown", "correct", 'did you mean "teardown-order"?'),
-        ("--only CreateVolume:0:lost", "correct", "expected RPC:POSITION:KIND"),
+        ("", "sh -c 'echo broken; exit 3'", "the command exited with 3\nbroken"),
+        ("", "true", "the command made no CSI call"),
+        ("", "./missing", "No such file or directory"),
+        (
+            "--rpc Node* --rpc CreateSnapshot",
+            "orchestrator correct",
+            "faults apply to: CreateSnapshot",
+        ),
+        ("--rpc CreateVolum", "orchestrator correct", 'did you mean "CreateVolume"?'),
+        ("--ignore teardown", "orchestrator correct", 'did you mean "teardown-order"?'),
+        ("--only CreateVolume:0:lost", "orchestrator correct", "expected RPC:POSITION:KIND"),
     ],
 )
-def test_exploration_that_cannot_start_exits_with_2(explore, options, command, error):
-    result = explore(options, command)
+def test_exploration_that_cannot_start_exits_with_2(run_explore, options, command, error):
+    result = run_explore(options, command)
 
-    assert result.returncode == 2
+    assert result.exit_code == 2
     assert error in result.stderr
 
 
-def test_explore_preserves_a_shared_drivers_volumes_faults_and_violations(explore, mockdriver):
+def test_explore_preserves_a_shared_drivers_volumes_faults_and_violations(run_explore, mockdriver):
     mockdriver.csi.controller.CreateVolume(name="earlier", volume_capabilities=[CAPABILITY])
     mockdriver.csi.controller.ControllerUnpublishVolume(volume_id="vol-manual")
     mockdriver.fail("CreateVolume", name="slow", delay="1ms")
     disks = mockdriver.cloud.ListDisks().disks
 
-    result = explore(f"--endpoint {mockdriver.endpoint} --only CreateVolume:1:lost", "correct")
+    result = run_explore(f"--endpoint {mockdriver.endpoint} --only CreateVolume:1:lost")
 
-    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n")
+    assert (result.exit_code, result.stdout) == (0, "2 runs: 2 passed\n")
     assert mockdriver.cloud.ListDisks().disks == disks
     assert [fault.name for fault in mockdriver.control.faults.ListFaults().faults] == ["slow"]
 

@@ -3,7 +3,6 @@
 import json
 import shlex
 import socket
-import subprocess
 import sys
 import tempfile
 import textwrap
@@ -11,14 +10,16 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from click.testing import CliRunner
 
 from mockdriver import testing
+from mockdriver.cli.explore import explore as explore_command
 from mockdriver.explore.driver_requests import DriverRequests
-from tests.serving import environment
 
 pytestmark = pytest.mark.slow
 
-PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_co.py"]
+WITHOUT_SLOW_PLUGINS = ["-p", "no:cacheprovider", "-p", "no:hypothesispytest"]
+PYTEST = [sys.executable, "-m", "pytest", "-q", *WITHOUT_SLOW_PLUGINS, "test_co.py"]
 PROGRAM = [sys.executable, "test_co.py"]
 
 CO = """
@@ -55,20 +56,17 @@ def test_probe(mockdriver):
 
 
 @pytest.fixture
-def explore(tmp_path):
+def explore(tmp_path, monkeypatch):
     """Run explore on these tests, and check that it leaves no temporary files."""
+    monkeypatch.chdir(tmp_path)
 
     def run(options, tests, command=PYTEST):
         (tmp_path / "test_co.py").write_text(CO + textwrap.dedent(tests))
-        with tempfile.TemporaryDirectory() as temporary:
-            result = subprocess.run(
-                [sys.executable, "-m", "mockdriver", "explore", *shlex.split(options), *command],
-                cwd=tmp_path,
-                env=environment({"TMPDIR": temporary}),
-                capture_output=True,
-                text=True,
-                check=False,
-            )
+        with tempfile.TemporaryDirectory() as temporary, monkeypatch.context() as patch:
+            patch.setenv("TMPDIR", temporary)
+            patch.setattr(tempfile, "tempdir", temporary)
+            arguments = [*shlex.split(options), *command]
+            result = CliRunner().invoke(explore_command, arguments, catch_exceptions=False)
             assert [path for path in Path(temporary).iterdir() if "pytest" not in path.name] == []
         return result
 
@@ -106,7 +104,7 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
 
     result = explore(f"{only} --check {shlex.quote(check)} --", tests)
 
-    assert (result.returncode, result.stdout) == (0, "3 runs: 2 passed, 1 failed-cleanly\n"), (
+    assert (result.exit_code, result.stdout) == (0, "3 runs: 2 passed, 1 failed-cleanly\n"), (
         result.stderr
     )
 
@@ -118,7 +116,7 @@ def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explo
     result = explore(options, SEVERAL_TESTS)
 
     report = json.loads(result.stdout)
-    assert (result.returncode, report["error"]) == (1, "")
+    assert (result.exit_code, report["error"]) == (1, "")
     assert [(run["test"], run["outcome"]) for run in report["runs"]] == [
         ("test_co.py::test_new_name[a b/c]", "passed"),
         ("test_co.py::test_new_name[a b/c]", "finding"),
@@ -148,7 +146,7 @@ def test_each_selected_rpc_must_be_called_by_one_of_the_tests(explore, rpc, exit
 
     result = explore(f"--rpc CreateVolume --rpc {rpc} --max-runs 0 --", tests)
 
-    assert result.returncode == exit_code, result.stderr
+    assert result.exit_code == exit_code, result.stderr
     assert "=== test_co.py::test_volume\n1 run: 1 passed" in result.stdout
 
 
@@ -173,7 +171,7 @@ def test_test_that_cannot_be_explored_does_not_stop_the_others(explore):
 
     result = explore("--only CreateVolume:1:lost --", tests)
 
-    assert result.returncode == 2
+    assert result.exit_code == 2
     assert result.stdout == "=== test_co.py::test_volume\n2 runs: 2 passed\n"
     assert "cannot explore test_co.py::test_a_restart: it restarts the driver" in result.stderr
 
@@ -197,7 +195,7 @@ def test_test_that_cannot_be_explored_does_not_stop_the_others(explore):
 def test_error_says_why_a_program_cannot_be_explored(explore, options, statement, error):
     result = explore(f"{options} --", f"with start() as driver: {statement}", PROGRAM)
 
-    assert result.returncode == 2
+    assert result.exit_code == 2
     assert error in result.stderr
 
 
@@ -216,7 +214,7 @@ def test_command_that_calls_csi_endpoint_can_still_start_other_drivers(explore):
 
     result = explore("--only CreateVolume:1:lost --", program, PROGRAM)
 
-    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
+    assert (result.exit_code, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
 
 
 @pytest.mark.extended
@@ -238,8 +236,8 @@ def test_unittest_tests_are_explored_and_one_bug_is_printed_once(explore):
     assert output.count("  leak: ") == 1
     assert "FINDING: CreateVolume:1:lost, as in test_co.Tests.test_a\n" in output
     assert output.endswith("=== 2 tests\n4 runs: 2 passed, 2 findings\n")
-    assert explore("--only CreateVolume:1:lost --write-known k --", tests, command).returncode == 0
-    assert explore("--only CreateVolume:1:lost --known k --", tests, command).returncode == 0
+    assert explore("--only CreateVolume:1:lost --write-known k --", tests, command).exit_code == 0
+    assert explore("--only CreateVolume:1:lost --known k --", tests, command).exit_code == 0
 
 
 @pytest.mark.extended
