@@ -6,6 +6,7 @@ from importlib import import_module
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.loader import load
 from mockdriver.scenario.shipped import DEFAULT
+from mockdriver.server import reflection
 
 for name in (
     "mockdriver.cli.agent",
@@ -20,5 +21,6 @@ for name in (
 # pydantic builds a schema when it is first used, which is most of a forked server's startup.
 load(DEFAULT)
 DriverModel()
+reflection.methods([])  # The first call builds a descriptor.
 
 gc.freeze()

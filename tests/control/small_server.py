@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Any
 
 from google.protobuf import json_format, message_factory
@@ -29,6 +30,9 @@ cloud:
   disks: [{id: free, size_gib: 20, max_attachments: 2, tags: {owner: me}}]
 """
 
+_loads = lru_cache(maxsize=8)(loads)
+"""A loaded scenario is immutable, and consecutive tests often use the same one."""
+
 
 class SmallServer:
     """A server without a listener, on a virtual clock by default."""
@@ -36,7 +40,7 @@ class SmallServer:
     def __init__(
         self, scenario: str = SCENARIO, runtime: Runtime | None = None, flags=NO_FLAGS
     ) -> None:
-        self.loaded = loads(scenario, flags=flags)
+        self.loaded = _loads(scenario, flags=flags)
         self.runtime = VirtualRuntime() if runtime is None else runtime
         self.cloud: Cloud = build(self.loaded, self.runtime)
         self.server = make_server(self.loaded, self.cloud, self.runtime, DriverOverrides())

@@ -12,6 +12,7 @@ from click.testing import CliRunner
 from csi_spec import csi_pb2
 from mockdriver.cli import main
 from mockdriver.co.calling import call
+from mockdriver.co.csi_client import CsiClient
 from tests.docs.tables import codes_in, tables
 from tests.requests import CAPABILITY, publish
 from tests.waiting import TIMEOUT_SECONDS
@@ -142,8 +143,8 @@ def commands(*prefixes):
     return sorted(command for command in COMMANDS if command.startswith(prefixes))
 
 
-def run(server, command):
-    return CliRunner().invoke(main, [*shlex.split(command), "--endpoint", str(server.path)])
+def run(driver, command):
+    return CliRunner().invoke(main, [*shlex.split(command), "--endpoint", driver.endpoint])
 
 
 def method_and_request(client, name):
@@ -198,37 +199,37 @@ def result_of(client, name):
     return f"OK {' '.join(str(response).split())}"
 
 
+@pytest.mark.mockdriver(node_mounts="none")
 @pytest.mark.parametrize(("situation", "setup"), SETUPS)
-def test_recipe_causes_the_situation_of_its_row(serve, situation, setup):
+def test_recipe_causes_the_situation_of_its_row(mockdriver, situation, setup):
     [(names, pattern)] = [outcome for part, outcome in OUTCOMES.items() if part in situation]
-    server = serve("--node-mounts", "none")
     resources = ["ctl call AddDisk vol-new", f"ctl call AddDiskSnapshot id=s disk={VOLUME}"]
     for command in ["ctl call StopClock", *resources, *setup]:
-        result = run(server, f"{command} --strict")
+        result = run(mockdriver, f"{command} --strict")
         assert result.exit_code == 0, result.output
 
-    with server.connect() as client:
+    with CsiClient(mockdriver.socket) as client:
         results = "; ".join(result_of(client, name) for name in names.split())
 
     assert re.search(pattern, results), results
 
 
+@pytest.mark.mockdriver(node_mounts="none")
 @pytest.mark.parametrize("command", commands("ctl expect"))
 @pytest.mark.parametrize("exit_code", [0, 1], ids=["satisfied", "violated"])
 def test_documented_ctl_expect_command_passes_correct_calls_and_fails_incorrect_calls(
-    serve, command, exit_code
+    mockdriver, command, exit_code
 ):
-    server = serve("--node-mounts", "none")
-    with server.connect() as client:
+    with CsiClient(mockdriver.socket) as client:
         for name in EXPECTATIONS[command.removeprefix("ctl expect ")][exit_code].split():
             if name == "overfill":
-                run(server, f"ctl fill {NODE}")
-                run(server, "ctl call AddDisk vol-new zone=region-1a")
+                run(mockdriver, f"ctl fill {NODE}")
+                run(mockdriver, "ctl call AddDisk vol-new zone=region-1a")
                 call(client.controller.ControllerPublishVolume, publish("vol-new", NODE))
             else:
                 call(*method_and_request(client, name))
 
-    assert run(server, command).exit_code == exit_code
+    assert run(mockdriver, command).exit_code == exit_code
 
 
 @pytest.mark.parametrize("command", commands("play"))
