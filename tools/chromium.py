@@ -17,13 +17,16 @@ from tools import apt
 VARIABLE = "MOCKDRIVER_CHROMIUM"
 """Overrides the browser executable, for a machine that has it in a nonstandard location."""
 
-NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+PACKAGE = "chromium-headless-shell"
+"""It opens a page with less than half the CPU time of the full browser."""
+
+NAMES = (PACKAGE, "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 MACOS_PATHS = (
     Path("/Applications/Chromium.app/Contents/MacOS/Chromium"),
     Path("/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
 )
 
-_MISSING = f"needs Chromium; install it (Debian: apt-get install chromium), or set {VARIABLE}"
+_MISSING = f"needs Chromium; install it (Debian: apt-get install {PACKAGE}), or set {VARIABLE}"
 
 
 def program() -> Path:
@@ -37,7 +40,7 @@ def unavailable_reason() -> str | None:
 
 
 def missing_packages() -> list[str]:
-    return [] if find() else ["chromium"]
+    return [] if find() else [PACKAGE]
 
 
 def find() -> Path | None:

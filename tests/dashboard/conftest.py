@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
-from playwright.sync_api import Browser, Page, Request, expect, sync_playwright
+from playwright.sync_api import Browser, BrowserContext, Page, Request, expect, sync_playwright
 
 from tests.dashboard.client import Dashboard, serve_dashboard
 from tests.waiting import TIMEOUT_SECONDS
@@ -29,6 +29,14 @@ def browser() -> Iterator[Browser]:
         )
         yield browser
         browser.close()
+
+
+@pytest.fixture(scope="module")
+def shared_context(browser: Browser) -> BrowserContext:
+    """The context of the tabs with default settings. A new one costs more than most tests."""
+    context = browser.new_context()
+    context.new_page()  # This blank page keeps the window open between tests.
+    return context
 
 
 class Tab:
@@ -81,9 +89,10 @@ OpenTab = Callable[..., Tab]
 
 
 @pytest.fixture
-def open_tab(browser: Browser) -> Iterator[OpenTab]:
+def open_tab(browser: Browser, shared_context: BrowserContext) -> Iterator[OpenTab]:
     """Yield a function that opens tabs. Fails on a script error or a request to another origin."""
     with ExitStack() as stack:
+        stack.callback(shared_context.clear_cookies)
         tabs: list[Tab] = []
 
         def open_new_tab(
@@ -91,10 +100,11 @@ def open_tab(browser: Browser) -> Iterator[OpenTab]:
         ) -> Tab:
             if dashboard is None:
                 dashboard = stack.enter_context(serve_dashboard())
-            context = browser.new_context(**settings)
-            stack.callback(context.close)
+            context = shared_context
+            if settings:
+                context = stack.enter_context(browser.new_context(**settings))
             context.set_default_timeout(_TIMEOUT_MILLISECONDS)
-            tab = Tab(dashboard, context.new_page())
+            tab = Tab(dashboard, stack.enter_context(closing(context.new_page())))
             tabs.append(tab)
             tab.page.goto(dashboard.url.removesuffix("/") + path)
             return tab
