@@ -77,7 +77,9 @@ def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
         ("never-deletes", "NodeUnstage*", "without faults", ("leak", "CreateVolume")),
     ],
 )
-def test_planted_bug_is_found_and_confirmed(explore_json, tmp_path, bug, rpc, fault, problem):
+def test_planted_bug_is_found_confirmed_and_reproducible(
+    explore_json, tmp_path, bug, rpc, fault, problem
+):
     report = explore_json(f"--rpc {rpc}", f"orchestrator {bug}")
 
     finding = report["findings"][0]
@@ -89,6 +91,18 @@ def test_planted_bug_is_found_and_confirmed(explore_json, tmp_path, bug, rpc, fa
     assert "CreateVolume" in timeline
     assert ("fault: explore" in timeline) == (fault != "without faults")
     assert "CreateFault" not in timeline
+    options, _, command = finding["reproduce"].partition(" explore ")[2].partition(" -- ")
+    assert explore_json(options, command)["findings"][0]["faults"] == [fault]
+
+
+@pytest.mark.parametrize("is_on_path", [True, False])
+def test_printed_command_starts_this_installation(explore_json, monkeypatch, tmp_path, is_on_path):
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent if is_on_path else tmp_path))
+
+    [finding] = explore_json("--max-runs 0", "orchestrator never-deletes")["findings"]
+
+    start = ["mockdriver", "explore"] if is_on_path else EXPLORE
+    assert finding["reproduce"].startswith(shlex.join(start))
 
 
 @pytest.mark.extended
@@ -96,7 +110,7 @@ def test_planted_bug_is_found_and_confirmed(explore_json, tmp_path, bug, rpc, fa
     ("bug", "fault"),
     [("new-name-on-retry", "CreateVolume:1:lost"), ("never-deletes", "without faults")],
 )
-def test_printed_command_reproduces_the_finding(explore, tmp_path, bug, fault):
+def test_printed_command_reproduces_the_finding_in_a_shell(explore, tmp_path, bug, fault):
     finding = json.loads(explore("-o json --rpc CreateVolume", bug).stdout)["findings"][0]
 
     again = subprocess.run(
