@@ -50,6 +50,7 @@ def test_calls_resume_after_the_controller_is_killed(cluster, tmp_path):
     assert not file.exists()
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_killing_processes_under_load_leaves_no_mount_records(cluster, tmp_path):
     cluster.start("--state", tmp_path / "state.db")
@@ -132,6 +133,7 @@ def test_driver_restart_interrupts_the_wait_for_an_agent(cluster):
     assert call.code() is UNAVAILABLE
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_controller_detects_an_unresponsive_agent(cluster):
     cluster.start()

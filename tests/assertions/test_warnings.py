@@ -38,6 +38,7 @@ def _disable_slow_plugins(monkeypatch):
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:cacheprovider -p no:hypothesispytest")
 
 
+@pytest.mark.extended
 def test_pytest_summary_lists_warnings_under_xdist(pytester):
     pytester.makepyfile(PROJECT)
 

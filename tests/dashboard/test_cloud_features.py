@@ -16,6 +16,7 @@ cloud:
 """
 
 
+@pytest.mark.extended
 def test_dashboard_shows_devices_and_controls_power(open_tab):
     with serve_dashboard(scenario=SCENARIO) as dashboard:
         tab = open_tab(dashboard)

@@ -89,7 +89,8 @@ def test_rows_show_the_call_numbers_that_messages_cite(open_tab, dashboard, clie
     expect(rows.locator(".number")).to_have_text(["2", "1"])
 
 
-@pytest.mark.parametrize("faults", [2, pytest.param(20, marks=pytest.mark.extended)])
+@pytest.mark.extended
+@pytest.mark.parametrize("faults", [2, 20])
 def test_adding_a_fault_needs_no_scrolling_on_a_laptop(open_tab, dashboard, client, faults):
     for _ in range(faults):
         add_fault(dashboard)
@@ -134,6 +135,7 @@ def test_switch_of_an_exhausted_fault_is_off(open_tab, dashboard, client):
     expect(off.first.get_by_role("switch")).to_be_disabled()
 
 
+@pytest.mark.extended
 def test_card_labels_its_type_and_zone_and_each_kind_of_slot_has_a_color(open_tab, dashboard):
     tab = open_tab(dashboard)
 
@@ -150,6 +152,7 @@ def test_card_labels_its_type_and_zone_and_each_kind_of_slot_has_a_color(open_ta
     expect(tab.open("i-a").locator("#instance-facts")).to_contain_text("type t · zone eu-1a")
 
 
+@pytest.mark.extended
 def test_phone_shows_instances_before_filters_and_paging(open_tab, dashboard):
     page = open_tab(dashboard, viewport=PHONE).page
     cards = page.locator("li.card")
@@ -211,6 +214,7 @@ def test_held_call_says_so_and_has_its_age_on_the_servers_clock(open_tab, dashbo
     publishing.cancel()
 
 
+@pytest.mark.extended
 def test_phone_does_not_break_the_rpc_name_of_a_fault(open_tab, dashboard):
     add_fault(dashboard, rpc="GroupControllerGetCapabilities")
 
@@ -249,6 +253,7 @@ NESTED_SCROLLBARS = """() => {
 }"""
 
 
+@pytest.mark.extended
 def test_twenty_calls_fit_beside_the_details_without_nested_scrollbars(open_tab, dashboard, client):
     for _ in range(8):
         add_fault(dashboard, hold="lookup")
@@ -273,6 +278,7 @@ def test_twenty_calls_fit_beside_the_details_without_nested_scrollbars(open_tab,
     expect(rows.nth(1).get_by_role("button")).to_be_focused()
 
 
+@pytest.mark.extended
 def test_long_list_of_problems_starts_folded(open_tab, dashboard, client):
     for code in ("UNAVAILABLE", "INTERNAL", "ABORTED", "UNKNOWN"):
         add_fault(dashboard, code=code, times=1)

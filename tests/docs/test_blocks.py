@@ -61,10 +61,19 @@ COMMANDS = [
     for command in commands_of(block)
 ]
 
+SLOW_SESSIONS = (
+    RULE_EXAMPLES,
+    "docs/guides/finding-bugs.md",
+    "docs/guides/test-a-python-orchestrator.md",
+    "docs/reference/explore.md",
+    "docs/reference/serve.md",
+)
+"""The pages that start the most processes."""
+
 
 def _session_marks(name):
     marks = [pytest.mark.go] if programs_needed(session_of(name)) else []
-    return [*marks, pytest.mark.extended] if name == RULE_EXAMPLES else marks
+    return [*marks, pytest.mark.extended] if name in SLOW_SESSIONS else marks
 
 
 SESSIONS = [

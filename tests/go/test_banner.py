@@ -143,7 +143,7 @@ def test_banner_shows_node_get_info_when_kep_6011_is_disabled(grpcurl: Path, ser
     assert published == {}
 
 
-@pytest.mark.extended_except(every=2)
+@pytest.mark.extended
 @pytest.mark.parametrize("tcp", [False, True], ids=["unix", "tcp"])
 def test_csi_sanity_commands_pass(serve, tcp):
     with socket.create_server(("127.0.0.1", 0)) as unused:

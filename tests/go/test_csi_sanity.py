@@ -134,7 +134,7 @@ def test_csi_sanity_passes_with_custom_options_and_secrets_stay_out_of_logs(
 # Each case lists the capabilities to disable. No case disables CREATE_DELETE_VOLUME, because
 # csi-sanity creates volumes even without it. Likewise, csi-sanity creates snapshots whenever
 # LIST_SNAPSHOTS or GET_SNAPSHOT is on, so both are disabled along with CREATE_DELETE_SNAPSHOT.
-@pytest.mark.extended_except("VOLUME_ACCESSIBILITY_CONSTRAINTS")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "capabilities",
     [

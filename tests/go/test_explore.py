@@ -93,6 +93,7 @@ def test_explore_handles_subtests_and_a_count(module, tmp_path, prefix):
     assert result.stdout.count("Hint: each run repeats the whole command") == len(prefix)
 
 
+@pytest.mark.extended
 def test_explored_tests_pass_gofmt_and_go_vet(module):
     assert_formatted_and_vetted(module)
 

@@ -8,5 +8,6 @@ from tests.go.go_commands import go_test
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 
+@pytest.mark.extended
 def test_go_example_passes() -> None:
     assert go_test(EXAMPLE, "./...").count("--- PASS: Test") == 6

@@ -49,5 +49,6 @@ def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):
     } == {}
 
 
+@pytest.mark.extended
 def test_files_pass_gofmt_and_go_vet(module):
     assert_formatted_and_vetted(module)

@@ -72,6 +72,7 @@ def test_killed_test_binary_leaves_nothing_behind(temporary, tmp_path):
     wait_until(lambda: not leftovers(temporary), "the server and its directory are gone")
 
 
+@pytest.mark.extended
 def test_server_inherits_settings_but_not_the_endpoints_of_another_server(temporary):
     variables = {
         "CSI_ENDPOINT": str(temporary / "csi.sock"),

@@ -52,6 +52,7 @@ def module(tmp_path):
     return directory
 
 
+@pytest.mark.extended
 def test_new_module_uses_a_clone(repository, module):
     commit(repository)
     output_of(module.parent, "git", "clone", repository, "mockdriver")

@@ -21,6 +21,7 @@ def test_cases_pass_against_a_started_driver(run):
         run([*PARALLEL_CASES, "restart"], E2E_APPS=url)
 
 
+@pytest.mark.extended_except("[go]")
 def test_cases_pass_against_a_connected_driver_and_leave_nothing(run):
     options = {"own_control_socket": True, "serve_options": ["--state", "state.db"]}
     with (

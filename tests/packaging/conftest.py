@@ -12,10 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.packaging.installing import install, only, run
+from tests.packaging.installing import install, only, pip, run
 from tests.packaging.locks import read_lock
-from tests.packaging.tree import copy_to
-from tools.downloads import image_wheels
+from tests.packaging.tree import ROOT, copy_to
 
 
 @pytest.fixture(scope="session")
@@ -70,7 +69,8 @@ def installation(
     wheel: Path, environment: dict[str, str], tmp_path_factory: pytest.TempPathFactory
 ) -> Path:
     """A virtual environment with only the wheel and the packages of core.lock."""
-    packages = map(str, image_wheels().iterdir())
     directory = tmp_path_factory.mktemp("installation")
-    python = install(wheel, directory, environment, "--no-index", "--no-compile", *packages)
+    packages = f"--requirement={ROOT}/requirements/core.lock"
+    python = install(packages, directory, environment, "--no-compile")
+    pip("--python", python, "install", "--no-index", wheel, cwd=directory, env=environment)
     return python.parents[1]

@@ -32,6 +32,7 @@ for module in (mockdriver, csi_spec, csi_pb2, kubelet_spec, pluginregistration_p
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", [["mockdriver"], ["python", "-m", "mockdriver"]])
 def test_installed_wheel_prints_its_version(
     installation: Path, command: list[str], tmp_path: Path
@@ -43,6 +44,7 @@ def test_installed_wheel_prints_its_version(
     assert __version__ in output
 
 
+@pytest.mark.extended
 def test_modules_are_imported_from_the_installed_wheel(installation: Path, tmp_path: Path) -> None:
     output = run(installation / "bin" / "python", "-c", IMPORT_SCRIPT, cwd=tmp_path)
 
@@ -50,6 +52,7 @@ def test_modules_are_imported_from_the_installed_wheel(installation: Path, tmp_p
     assert all(Path(line).is_relative_to(installation.resolve()) for line in output.split())
 
 
+@pytest.mark.extended
 def test_installed_wheel_lists_the_built_in_scenarios(installation: Path, tmp_path: Path) -> None:
     output = run(installation / "bin" / "mockdriver", "scenarios", cwd=tmp_path)
 
@@ -57,6 +60,7 @@ def test_installed_wheel_lists_the_built_in_scenarios(installation: Path, tmp_pa
         assert path.stem in output
 
 
+@pytest.mark.extended
 def test_installed_wheel_supports_the_dashboard_and_metrics(
     installation: Path, tmp_path: Path
 ) -> None:

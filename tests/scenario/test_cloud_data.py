@@ -6,17 +6,12 @@ from dataclasses import replace
 
 import pytest
 from hypothesis import settings
+from hypothesis.stateful import run_state_machine_as_test
 
 from mockdriver.cloud import Cloud, Disk, Transition
 from tests.cloud.small_region import CO_TAGS, InspectingOperator
 from tests.scenario.export_machine import ExportMachine, export, load_cloud
 from tests.scenario.exportable_state import exportable_state
-from tests.seeds import examples
-
-TestExport = pytest.mark.slow(ExportMachine.TestCase)
-TestExport.settings = settings(
-    derandomize=True, deadline=None, max_examples=examples(30), stateful_step_count=25
-)
 
 
 def cloud_of(lines: str) -> Cloud:
@@ -32,6 +27,13 @@ def assert_round_trips(cloud: Cloud) -> None:
     """Assert that exporting and loading the cloud reproduces it."""
     second = load_cloud(export(cloud, []))
     assert exportable_state(second) == exportable_state(cloud)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("examples", [10, pytest.param(30, marks=pytest.mark.extended)])
+def test_random_clouds_survive_an_export(examples):
+    limits = settings(derandomize=True, max_examples=examples, stateful_step_count=25)
+    run_state_machine_as_test(ExportMachine, settings=limits)
 
 
 # ----------------------------------------------------------------------------------- compact output

@@ -134,6 +134,7 @@ def test_held_calls_do_not_starve_other_calls() -> None:
         assert Counter(item.code().name for item in calls) == {"OK": HELD_CALLS}
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_call_beyond_the_blocked_call_limit_is_unavailable() -> None:
     fault = make_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")

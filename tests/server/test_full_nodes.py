@@ -30,6 +30,7 @@ cloud:
 """
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_concurrent_publishes_fill_exactly_the_free_slots(serve: Serve) -> None:
     server = serve(scenario=SCENARIO)

@@ -36,6 +36,7 @@ def test_responses_match_server_state_under_disruptions() -> None:
     Run(seed=1, size=0.05).execute(seconds=10)
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_soak_check_completes_attachment_transitions_that_wait_for_cloud_reads():
     with TemporaryDirectory() as directory, Server(Path(directory)) as server:
@@ -47,6 +48,7 @@ def test_soak_check_completes_attachment_transitions_that_wait_for_cloud_reads()
         assert unfinished(server) == []
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_history_check_passes_with_a_state_file_and_an_agent():
     setup = history.Setup("slow", state=True, agent=True, mounts="directory")

@@ -291,6 +291,7 @@ def test_held_calls_are_released_after_a_failed_test(pytester: Pytester) -> None
     result.assert_outcomes(passed=1, failed=1)
 
 
+@pytest.mark.extended
 def test_each_xdist_worker_has_its_own_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pathlib

@@ -16,6 +16,7 @@ follow_imports_for_stubs = true
 """
 
 
+@pytest.mark.extended
 @pytest.mark.slow
 def test_mypy_detects_incorrect_calls_without_grpc_stubs(tmp_path, request):
     (tmp_path / "mypy.ini").write_text(CONFIG)
