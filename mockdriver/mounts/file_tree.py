@@ -16,7 +16,7 @@ from pathlib import Path
 
 from mockdriver.mounts.blocks import checksum, data_extents
 from mockdriver.mounts.file_descriptors import closing
-from mockdriver.mounts.mount_api import PATH_ONLY, call
+from mockdriver.mounts.mount_api import PATH_ONLY, call, copy_range
 
 _OPENAT2, _BENEATH, _NO_SYMLINKS = 437, 0x08, 0x04
 _READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
@@ -151,9 +151,7 @@ def copy_file(source: int, destination: int) -> None:
     os.ftruncate(destination, size)
     for begin, length in data_extents(source):
         offset, end = begin, min(begin + length, size)
-        while offset < end and (
-            copied := os.copy_file_range(source, destination, end - offset, offset, offset)
-        ):
+        while offset < end and (copied := copy_range(source, destination, offset, end - offset)):
             offset += copied
         if end == size:
             return  # Any further data was appended during the copy.

@@ -64,6 +64,16 @@ def call(number: int, *arguments: int | bytes | None) -> int:
     return _checked(_libc.syscall(ctypes.c_long(number), *c_arguments))
 
 
+def copy_range(source: int, destination: int, offset: int, length: int) -> int:
+    """Copy up to `length` bytes between two files, and return how many were copied.
+
+    A Python that was built for an old glibc, such as conda's, has no `os.copy_file_range`.
+    """
+    read_at, write_at = ctypes.byref(ctypes.c_int64(offset)), ctypes.byref(ctypes.c_int64(offset))
+    size = ctypes.c_size_t(length)
+    return _checked(_libc.copy_file_range(source, read_at, destination, write_at, size, 0))
+
+
 def _checked(result: int) -> int:
     if result < 0:
         number = ctypes.get_errno()

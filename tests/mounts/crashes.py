@@ -25,7 +25,7 @@ from tests.mounts.bound_node import TokenlessVolumes, capability_for, private_mo
 
 MUTATING_CALLS = {
     *("mkdir", "rmdir", "rename", "unlink", "mknod", "truncate", "ftruncate", "ioctl", "flock"),
-    *("chmod", "fchmod", "setxattr", "copy_file_range", "fork_exec", "close", "dup"),
+    *("chmod", "fchmod", "setxattr", "fork_exec", "close", "dup"),
 }
 
 
