@@ -134,6 +134,19 @@ def test_publish_context_of_a_scenario_volume_survives_a_crash(tmp_path):
     assert co.control("Journal.VerifyRules").violations == {"publish-context": 1}
 
 
+def test_warning_about_a_successful_call_survives_a_crash(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    id = assert_ok(co.create_volume()).volume.volume_id
+    use = {"volume_id": id, "volume_capability": CAPABILITY}
+    assert_ok(co.send("ControllerPublishVolume", node_id="i-1", **use))
+    co.control("Detach", instance="i-1", disk=id)
+    assert_ok(co.send("DeleteVolume", volume_id=id))
+
+    co.kill_and_restart()
+
+    assert co.control("Journal.VerifyRules").reported_warnings == {"delete-in-use": 1}
+
+
 @pytest.mark.parametrize(("deleted", "expected"), [("data", {}), ("other", {"unchanged-retry": 1})])
 def test_only_deleting_the_same_name_permits_a_retry_after_a_crash(tmp_path, deleted, expected):
     co = RestartingOrchestrator(tmp_path / "db")

@@ -138,7 +138,7 @@ def test_entries_that_cannot_match_get_a_warning(explore_json):
         (("CreateVolume:2:slow", "CreateSnapshot:*"), "hang"): "2:slow, CreateSnapshot:* cannot",
     }
     not_selected = ["DeleteVolume:1:slow", "CreateVolume:*:kill-after", "api/pods:1:x", "*-write"]
-    entries = [*flawed, (not_selected, "hang")]
+    entries = [*flawed, (not_selected, "hang"), ("*:slow", "warning no-deadline at Probe")]
     FILE.write_text(json.dumps([{"fault": fault, "problem": text} for fault, text in entries]))
 
     report = explore_json(f"{LOST} {KNOWN}")

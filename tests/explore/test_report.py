@@ -29,6 +29,15 @@ def test_teardown_that_goes_on_after_any_failed_step_is_printed_once(run_explore
     assert "after a failed call in: NodeUnstageVolume:1:four-times" in result.stdout
 
 
+def test_teardown_steps_that_fail_in_order_are_separate_findings(run_explore):
+    faults = "--only NodeUnstageVolume:1:refused --only DeleteVolume:1:refused"
+
+    result = run_explore(f"--thorough {faults}", "orchestrator no-retry")
+
+    assert result.stdout.count("FINDING") == 2
+    assert "after a failed call" not in result.stdout
+
+
 def test_failing_first_run_saves_its_calls(run_explore, monkeypatch):
     monkeypatch.setitem(orchestrator.NODE, "node_id", "i-missing")
 
