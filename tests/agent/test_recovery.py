@@ -133,7 +133,6 @@ def test_driver_restart_interrupts_the_wait_for_an_agent(cluster):
     assert call.code() is UNAVAILABLE
 
 
-@pytest.mark.extended
 @pytest.mark.slow
 def test_controller_detects_an_unresponsive_agent(cluster):
     cluster.start()

@@ -56,7 +56,7 @@ def load_and_export_within_limits(text):
     subprocess.run([sys.executable, "-c", LOAD_AND_EXPORT], input=text, text=True, check=True)
 
 
-@pytest.mark.extended
+@pytest.mark.extended_except(every=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LARGE_CLOUDS)
 def test_count_does_not_multiply_the_cost_of_a_field(name):
