@@ -81,7 +81,6 @@ def test_nothing_is_deleted_through_a_mount(partial_proc, tmp_path, kind):
         assert [file.read_text() for file in tmp_path.glob("private/**/file")] == ["hello"]
 
 
-@pytest.mark.extended
 @pytest.mark.mounts
 @pytest.mark.slow
 def test_play_and_explore_leave_nothing_behind_with_an_empty_proc(tmp_path_factory):
