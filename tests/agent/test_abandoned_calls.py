@@ -57,11 +57,13 @@ def test_agent_does_not_relay_a_call_that_has_ended():
     class Stream:
         def __init__(self, messages, timeout):
             streams.append(messages)
+            self.is_canceled = False
 
         def cancel(self):
-            pass
+            self.is_canceled = True
 
         def __iter__(self):
+            assert self.is_canceled, "the agent would wait for a response to no call"
             peer.abort(grpc.StatusCode.CANCELLED, "")
 
     streams, peer = [], Peer()
