@@ -92,7 +92,8 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
     assert ("fault: explore" in timeline) == (fault != "without faults")
     assert "CreateFault" not in timeline
     options, _, command = finding["reproduce"].partition(" explore ")[2].partition(" -- ")
-    assert explore_json(options, command)["findings"][0]["faults"] == [fault]
+    again = explore_json(options, command)
+    assert (again["exit_code"], again["findings"][0]["faults"]) == (1, [fault])
 
 
 @pytest.mark.parametrize("is_on_path", [True, False])
