@@ -22,7 +22,15 @@ from tests.agent.cluster import free_address
 from tests.compat.surface import call, differences, reflected_server, surface
 
 HERE = Path(__file__).parent
-RELEASES_WITH_AGENTS = ["fbde1f3", "cef37169", "6f0ac37b", "9bbacc00", "88af01d3", "7b2d52ef"]
+RELEASES_WITH_AGENTS = [
+    "fbde1f3",
+    "cef37169",
+    "6f0ac37b",
+    "9bbacc00",
+    "88af01d3",
+    "7b2d52ef",
+    "7eb67efb",
+]
 
 
 def test_public_api_of_each_earlier_release_still_exists():
