@@ -112,7 +112,7 @@ def test_page_finding_is_reproduced_and_its_files_explain_it(
     log = (evidence / "csi-provisioner.log").read_text()
     assert "is currently being deleted" in log
     assert "Building kube configs" not in log, "the log of the first run is not repeated"
-    page = (ROOT / "docs/kubernetes/upstream-bugs.md").read_text(encoding="utf-8")
+    page = (ROOT / "e2e/explore/upstream-bugs.md").read_text(encoding="utf-8")
     assert f"make explore ARGS='clone --actions --no-known -- --only={fault}'" in page
     for text in (
         f"FINDING: {fault}\n  reported: stalled/PersistentVolumeClaim-is-bound: ",

@@ -1,4 +1,4 @@
-"""Regenerate the tables in docs/ that are derived from the code.
+"""Regenerate the documentation's tables that are derived from the code.
 
 `python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` marker,
 where MODEL is a scenario model, and below each marker that `_LISTS` names, such as `<!-- RPCs -->`.
@@ -25,7 +25,7 @@ from mockdriver.story.schema import json_schema
 from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
 
-DOCS = Path(__file__).resolve().parent.parent / "docs"
+ROOT = Path(__file__).resolve().parent.parent
 SCHEMA = json_schema()
 
 _BACKGROUND_KEYS = ("wait", "as")
@@ -146,5 +146,5 @@ def _describe_type(schema: dict[str, Any]) -> str:
 
 
 if __name__ == "__main__":
-    for page in DOCS.glob("**/*.md"):
+    for page in (*ROOT.glob("docs/**/*.md"), *ROOT.glob("e2e/**/*.md")):
         page.write_text(with_updated_tables(page.read_text(encoding="utf-8")), encoding="utf-8")

@@ -7,7 +7,7 @@
     - CreateVolume:*:delete-workload-and-kill-after
     - CreateVolume:*:delete-workload-and-kill-timeout
   problems: [leak CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+  reason: e2e/explore/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
 # The pod is the newest object, so its claim is a source. The workload fails, except on bare nodes.
 - workload: topology
@@ -16,7 +16,7 @@
     - CreateVolume:1:delete-sources-and-kill-timeout
   problems: [unreturned-id CreateVolume, leak CreateVolume]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+  reason: e2e/explore/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
 - workload: many
   faults:
@@ -24,17 +24,17 @@
     - CreateVolume:*:delete-sources-and-kill-timeout
   problems: [leak CreateVolume]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
+  reason: e2e/explore/upstream-bugs.md#a-restarted-provisioner-leaks-the-disk-of-a-deleted-claim
 
 - workload: restore
   faults: [CreateVolume:2:delete-workload-timeout]
   problems: [leak CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+  reason: e2e/explore/upstream-bugs.md#a-canceled-restore-leaks-the-disk
 
 - workload: clone
   faults: [CreateVolume:2:delete-workload-timeout]
   problems: [leak CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+  reason: e2e/explore/upstream-bugs.md#a-canceled-restore-leaks-the-disk
 
 - workload: clone
   faults:
@@ -42,22 +42,22 @@
     - CreateVolume:2:delete-sources-and-kill-after
     - CreateVolume:2:delete-sources-and-kill-timeout
   problems: [reported stalled/PersistentVolumeClaim-is-bound, unreturned-id CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
+  reason: e2e/explore/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
 
 - workload: clone
   faults: [CreateVolume:2:delete-sources-and-kill-before]
   problems: [reported stalled/PersistentVolumeClaim-is-bound]
-  reason: docs/kubernetes/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
+  reason: e2e/explore/upstream-bugs.md#deleting-the-source-of-an-unfinished-clone-blocks-both-claims
 
 - workload: "*"
   faults: ["CreateVolume:*:timeout-then-refused"]
   problems: [unreturned-id CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#final-errors-after-a-timeout
+  reason: e2e/explore/upstream-bugs.md#final-errors-after-a-timeout
 
 - workload: "*"
   faults: ["NodeStageVolume:*:timeout-then-refused"]
   problems: [leak NodeStageVolume, violation teardown-order]
-  reason: docs/kubernetes/upstream-bugs.md#final-errors-after-a-timeout
+  reason: e2e/explore/upstream-bugs.md#final-errors-after-a-timeout
 
 - workload: snapshot
   faults: ["CreateSnapshot:*:delete-workload-*", "CreateSnapshot:*:outage"]
@@ -66,7 +66,7 @@
     - reported stuck/VolumeSnapshot
     - reported stuck/VolumeSnapshotContent
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
+  reason: e2e/explore/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
 
 - workload: group
   faults: ["CreateVolumeGroupSnapshot:1:delete-workload-*", CreateVolumeGroupSnapshot:1:outage]
@@ -80,7 +80,7 @@
     - reported stuck/VolumeSnapshotContent
     - reported stuck/VolumeSnapshotContent
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
+  reason: e2e/explore/upstream-bugs.md#a-snapshot-that-is-deleted-during-creation-remains
 
 - workload: group
   faults: [snapshot-controller/watch/volumegroupsnapshots:1:delayed-watch]
@@ -93,7 +93,7 @@
     - reported stuck/VolumeSnapshotContent
     - reported stuck/VolumeSnapshotContent
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-group-snapshot-that-is-deleted-as-soon-as-it-is-ready-leaks
+  reason: e2e/explore/upstream-bugs.md#a-group-snapshot-that-is-deleted-as-soon-as-it-is-ready-leaks
 
 - workload: group
   faults:
@@ -108,7 +108,7 @@
     - reported stuck/VolumeSnapshotContent
     - reported stuck/VolumeSnapshotContent
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#the-members-of-a-deleted-group-snapshot-stay-terminating
+  reason: e2e/explore/upstream-bugs.md#the-members-of-a-deleted-group-snapshot-stay-terminating
 
 - workload: "*"
   faults: [snapshot-controller/watch/persistentvolumeclaims:1:delayed-watch]
@@ -117,39 +117,39 @@
     - reported stuck/PersistentVolume
     - reported stuck/PersistentVolumeClaim
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-short-lived-snapshot-leaves-its-finalizer-on-the-claim
+  reason: e2e/explore/upstream-bugs.md#a-short-lived-snapshot-leaves-its-finalizer-on-the-claim
 
 - workload: "*modify"
   faults: [csi-resizer/watch/volumeattributesclasses:1:delayed-watch]
   problems: [reported stalled/PersistentVolumeClaim-is-modified]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-change-to-a-volumeattributesclass-that-is-created-later-stays-pending
+  reason: e2e/explore/upstream-bugs.md#a-change-to-a-volumeattributesclass-that-is-created-later-stays-pending
 
 - workload: modify
   faults: [csi-resizer/watch/persistentvolumes:1:delayed-watch]
   problems: [reported stalled/PersistentVolumeClaim-is-modified]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#csi-resizer-drops-a-change-of-volumeattributesclass
+  reason: e2e/explore/upstream-bugs.md#csi-resizer-drops-a-change-of-volumeattributesclass
 
 - workload: restore
   faults: [CreateVolume:2:outage]
   problems: [unreturned-id CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+  reason: e2e/explore/upstream-bugs.md#a-canceled-restore-leaks-the-disk
 
 - workload: clone
   faults: [CreateVolume:2:outage]
   problems: [unreturned-id CreateVolume]
-  reason: docs/kubernetes/upstream-bugs.md#a-canceled-restore-leaks-the-disk
+  reason: e2e/explore/upstream-bugs.md#a-canceled-restore-leaks-the-disk
 
 - workload: "*"
   faults: ["CreateSnapshot:*:timeout-then-refused"]
   problems: [unreturned-id CreateSnapshot]
-  reason: docs/kubernetes/upstream-bugs.md#final-errors-after-a-timeout
+  reason: e2e/explore/upstream-bugs.md#final-errors-after-a-timeout
 
 - workload: group
   faults: [CreateVolumeGroupSnapshot:1:timeout-then-refused]
   problems: [unreturned-id CreateVolumeGroupSnapshot, unreturned-id CreateVolumeGroupSnapshot]
-  reason: docs/kubernetes/upstream-bugs.md#final-errors-after-a-timeout
+  reason: e2e/explore/upstream-bugs.md#final-errors-after-a-timeout
 
 # The kubelet either unstages and detaches the published volume, or never finishes the pod.
 - workload: "*"
@@ -165,7 +165,7 @@
     - violation teardown-order
     - violation teardown-order
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#final-errors-after-a-timeout
+  reason: e2e/explore/upstream-bugs.md#final-errors-after-a-timeout
 
 # Only the detach from the old node, and only if it fails without taking effect.
 - workload: move
@@ -180,7 +180,7 @@
     - ControllerUnpublishVolume:1:stop-driver-before
   problems: [warning second-node]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
+  reason: e2e/explore/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
 
 # Whether the volume is really staged depends on the point at which the kubelet dies.
 - workload: "*"
@@ -189,7 +189,7 @@
     - NodeUnstageVolume:*:*kill*-before
   problems: [leak NodeStageVolume, violation teardown-order]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-kubelet-never-unstages-a-volume
+  reason: e2e/explore/upstream-bugs.md#a-restarted-kubelet-never-unstages-a-volume
 
 - workload: block
   faults:
@@ -197,7 +197,7 @@
     - NodeUnpublishVolume:*:*kill*
   problems: [leak NodePublishVolume, leak NodeStageVolume, violation teardown-order]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-kubelet-never-unpublishes-a-raw-block-volume
+  reason: e2e/explore/upstream-bugs.md#a-restarted-kubelet-never-unpublishes-a-raw-block-volume
 
 - workload: controller-cache
   faults: ["*"]
@@ -205,21 +205,21 @@
     - reported mutated-cache/snapshot-controller/VolumeSnapshotContent
     - reported mutated-cache/snapshot-controller/VolumeGroupSnapshotContent
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#snapshot-controller-modifies-cached-contents
+  reason: e2e/explore/upstream-bugs.md#snapshot-controller-modifies-cached-contents
 
 # The detector's panic restarts the controller.
 - workload: controller-cache
   faults: ["*"]
   problems: [leak CreateVolumeGroupSnapshot, reported stuck/VolumeGroupSnapshotContent]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-restarted-snapshot-controller-can-leak-a-group-snapshot
+  reason: e2e/explore/upstream-bugs.md#a-restarted-snapshot-controller-can-leak-a-group-snapshot
 
 # `no-attach` has no finalizer.
 - workload: "*"
   faults: [csi-attacher:1:late-metadata]
   problems: [reported lost-metadata/csi-attacher/VolumeAttachment/finalizer]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#csi-attacher-can-remove-a-new-finalizer-of-another-controller
+  reason: e2e/explore/upstream-bugs.md#csi-attacher-can-remove-a-new-finalizer-of-another-controller
 
 # Which contents exist depends on the workload.
 - workload: "*"
@@ -232,17 +232,17 @@
     - reported lost-metadata/snapshot-controller/VolumeGroupSnapshotContent/annotation
     - reported lost-metadata/snapshot-controller/VolumeGroupSnapshotContent/finalizer
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#snapshot-contents-can-lose-new-annotations-and-finalizers
+  reason: e2e/explore/upstream-bugs.md#snapshot-contents-can-lose-new-annotations-and-finalizers
 
 # The attach to the old node fails until the attacher sees the volume, which makes it uncertain.
 - workload: move
   faults: [csi-attacher/watch/persistentvolumes:1:delayed-watch]
   problems: [warning second-node at ControllerPublishVolume]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
+  reason: e2e/explore/upstream-bugs.md#a-failed-detach-does-not-delay-the-next-attach
 
 - workload: topology
   faults: [csi-provisioner/watch/volumeattachments:1:delayed-watch]
   problems: [warning delete-in-use at DeleteVolume]
   intermittent: true
-  reason: docs/kubernetes/upstream-bugs.md#csi-provisioner-can-try-to-delete-an-attached-volume
+  reason: e2e/explore/upstream-bugs.md#csi-provisioner-can-try-to-delete-an-attached-volume

@@ -43,7 +43,8 @@ class UnclosedFence(ValueError):
 
 def documents() -> list[str]:
     """Return the paths of all Markdown pages, relative to the project root."""
-    found = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), ROOT / RULE_EXAMPLES]
+    patterns = "*.md", "docs/**/*.md", "e2e/**/*.md", "examples/*/README.md", RULE_EXAMPLES
+    found = [path for pattern in patterns for path in ROOT.glob(pattern)]
     return sorted(str(path.relative_to(ROOT)) for path in found)
 
 

@@ -58,13 +58,14 @@ def _missing_link(document: str, target: str) -> bool:
     return linked not in PROJECT_PATHS or bool(anchor and anchor not in _anchors(linked))
 
 
-def _missing_path(path: str) -> bool:
+def _missing_path(document: str, path: str) -> bool:
     """Return whether the file, or the test named after `::`, does not exist.
 
-    Paths are relative to the project root or to the mockdriver package.
+    Paths are relative to the project root, the mockdriver package or the page.
     """
     file, _, test = path.partition("::")
-    found = [name for name in (file, f"mockdriver/{file}") if name in PROJECT_PATHS]
+    candidates = file, f"mockdriver/{file}", str(Path(document).parent / file)
+    found = [name for name in candidates if name in PROJECT_PATHS]
     return not found or bool(test and f"def {test}(" not in text_of(found[0]))
 
 
@@ -81,7 +82,9 @@ def test_relative_links_point_to_existing_files_and_headings(document: str) -> N
 
 @pytest.mark.parametrize("document", documents())
 def test_referenced_files_and_tests_exist(document: str) -> None:
-    assert [f"{at}: {path}" for at, path in _paths(document) if _missing_path(path)] == []
+    missing = [f"{at}: {path}" for at, path in _paths(document) if _missing_path(document, path)]
+
+    assert missing == []
 
 
 @pytest.mark.parametrize(
@@ -93,7 +96,7 @@ def test_broken_link_is_detected(target: str) -> None:
 
 @pytest.mark.parametrize("path", ["driver/none.py", "tests/docs/blocks.py::test_none", "docs/none"])
 def test_missing_path_is_detected(path: str) -> None:
-    assert _missing_path(path)
+    assert _missing_path("docs/README.md", path)
 
 
 def test_links_and_paths_are_extracted() -> None:

@@ -223,7 +223,7 @@ def test_components_that_call_the_explored_rpcs_get_faults(name, faults, expecte
 
 
 def test_everything_or_a_component_explores_each_workload_and_the_page_describes_each():
-    page = (ROOT / "docs/kubernetes/workloads.md").read_text(encoding="utf-8")
+    page = (ROOT / "e2e/explore/workloads.md").read_text(encoding="utf-8")
 
     explored = {name for faults in FamilyName for name in default_names(faults, everything=True)}
 
@@ -246,10 +246,9 @@ def test_stall_counts_unless_the_errors_persist(monkeypatch, rpc, stalls):
 
 
 def test_each_known_finding_links_to_a_section_of_the_upstream_bugs_page():
-    page = (ROOT / "docs/kubernetes/upstream-bugs.md").read_text(encoding="utf-8")
+    page = (ROOT / "e2e/explore/upstream-bugs.md").read_text(encoding="utf-8")
     links = {
-        "docs/kubernetes/upstream-bugs.md#"
-        + re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
+        "e2e/explore/upstream-bugs.md#" + re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
         for heading in re.findall(r"^#+ (.*)", page, re.MULTILINE)
     }
 
