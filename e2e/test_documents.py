@@ -84,4 +84,4 @@ def test_killed_driver_restarts_and_serves_a_new_pod(
 
 
 def test_cluster_examples_are_found_in_the_pages_that_have_them() -> None:
-    assert DOCUMENTS == ["docs/kubernetes/local-cluster.md", "e2e/explore/upstream-bugs.md"]
+    assert DOCUMENTS == ["docs/troubleshooting.md"]
