@@ -61,8 +61,7 @@ def test_error_for_a_removed_import_names_its_replacement(old, replacement):
 
     with pytest.raises(ImportError, match=re.escape(f"was removed; use {replacement}")):
         exec(f"from mockdriver.{module} import {name}")
-    pages = [HERE.parents[1] / name for name in ("CHANGELOG.md", "docs/project/upgrading.md")]
-    assert any(f"`mockdriver.{old}`" in page.read_text() for page in pages)
+    assert f"`mockdriver.{old}`" in (HERE.parents[1] / "CHANGELOG.md").read_text()
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
