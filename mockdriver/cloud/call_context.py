@@ -32,6 +32,7 @@ class CallContext:
         self._events: tuple[Event, ...] = ()
         self._reason: CallerGone | None = None
         self.gone = False
+        """Whether a driver restart or the callback of `watch_peer` has told this call to stop."""
         self.finished_after_cancel = False
         """Whether `work_until` finished after the peer had left, so nobody gets the response."""
 

@@ -127,7 +127,8 @@ class DriverContext:
         """Run `find`, which looks up the resources that have the name of a create request.
 
         A create locks the name and a delete locks the ID, so one can overtake the other. This
-        method and `deleting` keep an abandoned call from undoing the later one.
+        method and `deleting` keep an abandoned call from undoing the later one: a create would
+        bring back a deleted volume, and a delete would remove one that a create has returned.
         """
         deletions = self._deletions.copy()  # A deletion can end during the lookup.
         found = find()

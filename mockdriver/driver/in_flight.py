@@ -85,7 +85,11 @@ class RpcContext(CallContext):
     """
 
     def raise_if_abandoned(self) -> None:
-        """Raise CallerGone if the client has given up, even if this call has never blocked."""
+        """Raise CallerGone if the client has given up, even if this call has never blocked.
+
+        The client's next call may have overtaken this one, which must not undo it. For example, a
+        queued unpublish would detach a volume that the CO has since published again.
+        """
         if self.entry.is_abandoned():
             self.cancel()
             self.raise_if_canceled()
