@@ -77,7 +77,8 @@ END
 containerd --config=/run/containerd.toml --root="$1" --address=/run/containerd.sock >/run/log 2>&1 &
 images() { ctr --address=/run/containerd.sock --namespace=k8s.io images "$@"; }
 until images list --quiet; do kill -0 $! || { cat /run/log; exit 1; }; sleep 0.1; done 2>/run/errors
-for archive in "$2"/*.tar; do images import "$archive" || exit; done
+# The garbage collection at startup can delete layers that an import shares with the replaced image.
+for archive in "$2"/*.tar; do images import "$archive" || images import "$archive" || exit; done
 shift 2
 while [ $# != 0 ]; do images tag --force "$1" "$2" || exit; shift 2; done
 kill $! && wait $!
