@@ -12,6 +12,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from enum import Flag, auto
+from pathlib import Path
 
 from cluster.builds import attacher_image, kubernetes_programs, node_images, real_node
 from cluster.builds.kubernetes_release import COMPONENTS, Release
@@ -97,6 +98,20 @@ def prepare(programs: Programs, parts: Parts, *, tools: Sequence[str] = ()) -> N
         )
         if programs.gate:
             attacher_image.build(programs)
+        _warn_about_scripts(programs)
+
+
+def _warn_about_scripts(programs: Programs) -> None:
+    """Warn instead of failing, because a wrapper script works for sidecars outside pods."""
+    for name in sorted({*programs.own_names()} & {*kubernetes_programs.sidecar_names()}):
+        path = Path(programs.command(name)[0])
+        with path.open("rb") as file:
+            if file.read(2) == b"#!":
+                print(
+                    f"warning: {path} is a script, and its image lacks any program that it wraps. "
+                    f"For a pod, pass the binary, and list its flags in {name}.flags in PROGRAMS.",
+                    file=sys.stderr,
+                )
 
 
 def _require_storage_suite(programs: Programs) -> None:

@@ -84,6 +84,16 @@ def test_value_that_is_neither_a_version_nor_a_directory_is_rejected(monkeypatch
     assert builds == []
 
 
+def test_wrapper_script_in_an_image_causes_a_warning(binaries, monkeypatch, tmp_path, capsys):
+    monkeypatch.setenv(ATTACHER_VARIABLE, "/bin/true")
+    prepare.main(["--empty"])
+    assert capsys.readouterr().err == ""
+
+    monkeypatch.setenv(ATTACHER_VARIABLE, str(write_programs(tmp_path, "wrapper") / "wrapper"))
+    prepare.main(["--empty"])
+    assert "list its flags in csi-attacher.flags" in capsys.readouterr().err
+
+
 def test_missing_binaries_are_named(binaries, builds):
     (binaries / "etcd").unlink()
     (binaries / "kubelet").chmod(0o644)
