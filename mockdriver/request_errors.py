@@ -97,7 +97,7 @@ class AttachStuck(DriverError):
 
 
 class AttachmentChanged(DriverError):
-    """Another actor reverted the attach or detach that this call was waiting for."""
+    """Someone reverted this call's attach or detach, or a failed stage could not detach."""
 
 
 class DriverStopped(CallerGone):

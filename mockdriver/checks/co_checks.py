@@ -72,8 +72,8 @@ class CoChecks(CallObserver):
         """Store what the next process needs if this one is killed while a call waits."""
         self._journal.note_eventful(entry.rpc)
         self.rules.store(call.parsed)
-        if call.origin is not None:
-            self.origins.block(call.origin)
+        for origin in filter(None, (call.origin, call.attachment)):
+            self.origins.block(origin)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from csi_spec import csi_pb2
+from mockdriver.checks import topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.steps import ATTACHED, PUBLISHED, STAGED, Belief, Call, Step, step_of
 from mockdriver.cloud import InstanceState
 from mockdriver.driver import access, inline_volumes
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.context import DriverContext
+from mockdriver.driver.stage_attachments import stage_attaches
 from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule, Violations
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
@@ -134,6 +136,14 @@ def second_node(call: Call, history: History, driver: DriverContext) -> Findings
         )
         conflicts = _on_existing_nodes(conflicts, driver)
         yield from _report(Hazard.SECOND_NODE, conflicts, driver, f"{claim}, but ", "it")
+
+
+def attaching_stage(call: Call, history: History, driver: DriverContext) -> Findings:
+    """Apply the placement rules of ControllerPublishVolume to a stage that attaches the disk."""
+    if stage_attaches(driver, call.request.volume_id, call.node_id):
+        yield from topologies.accessibility(call, history, driver)
+        for finding in second_node(call, history, driver):
+            yield finding._replace(deviation=Deviation.UNCOORDINATED_STAGE)
 
 
 def second_target(call: Call, history: History, driver: DriverContext) -> Findings:

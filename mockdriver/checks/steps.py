@@ -21,6 +21,7 @@ from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver import access
 from mockdriver.driver.capabilities import PUBLISH_READONLY
 from mockdriver.driver.context import DriverContext
+from mockdriver.driver.status import NOT_FINAL
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import RUNNING
 from mockdriver.mounts import safe_path
@@ -48,7 +49,7 @@ _ATTACHING = AttachmentState.ATTACHING
 _PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
 
 _NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
-UNKNOWN_OUTCOME = _NO_RESPONSE | {"UNAVAILABLE", "ABORTED"}
+UNKNOWN_OUTCOME = NOT_FINAL | {RUNNING}
 """The status codes that leave open whether the operation happened. Other errors are final."""
 
 
@@ -198,7 +199,9 @@ class Steps:
         tags, is_complete = self._actual_step(volume_id, step)
         if record is not None and not record.written_off:
             return self._belief(step, record, tags)
-        return Belief(step, is_complete, None, exists=tags is not None, tags=tags or NO_TAGS)
+        if tags is None:
+            return Belief(step, done=False, doubt=None, exists=False)
+        return self._unrecorded(volume_id, step, tags, done=is_complete)
 
     def attachments(self, volume_id: str) -> list[Belief]:
         """Return the attachments that the CO must assume to exist."""
@@ -215,8 +218,10 @@ class Steps:
         return actual if latest is None or latest in actual else [*actual, latest]
 
     def requested_access(self, call: Call) -> Mapping[str, str]:
-        """Return the attachment tags that describe a ControllerPublishVolume request."""
+        """Return the attachment tags that describe a publish or a stage."""
         request = call.request
+        if call.rpc == "NodeStageVolume":
+            return access.stage_tags(request.volume_capability.access_mode.mode)
         tags = access.publish_tags(request.volume_capability.access_mode.mode, request.readonly)
         supports_readonly = PUBLISH_READONLY in self._capabilities.actual
         return tags if supports_readonly else {**tags, access.READONLY: "unknown"}
@@ -318,11 +323,23 @@ class Steps:
             return []
         beliefs = [self._belief(step, item, actual.get(step)) for step, item in recorded.items()]
         beliefs += [
-            Belief(step, done=True, doubt=None, exists=True, tags=tags)
+            self._unrecorded(volume_id, step, tags, done=True)
             for step, tags in actual.items()
             if step not in recorded
         ]
         return sorted((item for item in beliefs if item.done or item.doubt), key=lambda b: b.step)
+
+    def _unrecorded(
+        self, volume_id: str, step: Step, tags: Mapping[str, str], *, done: bool
+    ) -> Belief:
+        """Return the CO's view of a step that exists, although it has no record."""
+        if not access.is_attached_by_node(tags):
+            return Belief(step, done, doubt=None, exists=True, tags=tags)
+        # The CO knows as much about this attachment as about the stage that made it.
+        for mount in self.mounts(volume_id, step.node_id):
+            if mount.step.state == STAGED:
+                return Belief(step, mount.done, mount.doubt, exists=True, tags=tags)
+        return Belief(step, done=False, doubt=None, exists=True)
 
     def _belief(self, step: Step, record: _Record, actual: Mapping[str, str] | None) -> Belief:
         exists = actual is not None

@@ -39,8 +39,16 @@ READONLY = "csi-readonly"
 
 
 _BY_NODE = "csi-attached-by-node"
-NODE_TAGS = {**PUBLISHED_TAGS, _BY_NODE: "true"}
-"""The tags of an attachment that NodeStageVolume makes. A publish can take it over."""
+
+
+def stage_tags(access_mode: _Mode.Mode.ValueType) -> Mapping[str, str]:
+    """Return the tags of an attachment that NodeStageVolume makes. A publish can take it over."""
+    return {ACCESS_MODE: name_of(access_mode), READONLY: "unknown", _BY_NODE: "true"}
+
+
+def is_from_request(tags: Mapping[str, str]) -> bool:
+    """Return whether a publish or a stage has set these tags."""
+    return ACCESS_TYPE in tags or _BY_NODE in tags
 
 
 def is_attached_by_node(tags: Mapping[str, str]) -> bool:

@@ -8,11 +8,18 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TypeVar
 
+from csi_spec import csi_pb2
 from mockdriver.cloud import Cloud, Disk, DiskDescription, DiskSnapshot
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.errors import DiskNotFound
 from mockdriver.cloud.resources import GIB
-from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS, Capabilities
+from mockdriver.driver import access
+from mockdriver.driver.capabilities import (
+    PUBLISH_UNPUBLISH_VOLUME,
+    STAGE_UNSTAGE_VOLUME,
+    VOLUME_ACCESSIBILITY_CONSTRAINTS,
+    Capabilities,
+)
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.parameters import without_misspelled_keys
@@ -75,6 +82,13 @@ class DriverConfig:
     report_published_volumes: bool = True
     attach_on_stage: bool = False
 
+    @property
+    def attaches_disks(self) -> bool:
+        """Whether a node can use a disk only after a publish or a stage has attached it."""
+        return PUBLISH_UNPUBLISH_VOLUME in self.capabilities or (
+            self.attach_on_stage and STAGE_UNSTAGE_VOLUME in self.capabilities
+        )
+
 
 class DriverContext:
     def __init__(
@@ -113,6 +127,16 @@ class DriverContext:
         if not self.config.reject_unknown_parameters:
             return parameters
         return without_misspelled_keys(self.region.provider.parameters, parameters)
+
+    def check_file_system_modes(
+        self, field: str, volume_capabilities: Sequence[csi_pb2.VolumeCapability]
+    ) -> None:
+        """Raise InvalidField for a mode that `reject_multi_node_file_systems` forbids."""
+        if self.config.reject_multi_node_file_systems:
+            allow_read_only = self.region.provider.read_only_many_file_systems
+            access.check_single_node_file_systems(
+                field, volume_capabilities, allow_read_only=allow_read_only
+            )
 
     def describe_volume(self, volume_id: str, caller: RpcContext) -> DiskDescription:
         """Describe a volume's disk. Raises DiskNotFound, also for a boot disk."""

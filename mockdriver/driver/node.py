@@ -14,7 +14,6 @@ from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
     NODE_INFO_FROM_CONTROLLER,
     NODE_SINGLE_NODE_MULTI_WRITER,
-    PUBLISH_UNPUBLISH_VOLUME,
     STAGE_UNSTAGE_VOLUME,
 )
 from mockdriver.driver.cloud_client import CloudClient, recent_writes
@@ -124,20 +123,20 @@ class NodeService:
         disk = self._disk(request.volume_id)
         use, key = self._volume_access(disk, request.volume_capability), (request.volume_id, path)
         table = self._mounts()
-        attaching = self._attachments and self._attachments.attached(disk.id, caller)
+        existing = table.staged.get(key)
+        if existing is not None and _staged_capability(existing) != _staged_capability(use):
+            raise IncompatibleRepeat(
+                f"volume {single_quoted(disk.id)} is already staged at "
+                f"{single_quoted(path)} with a different volume_capability"
+            )
+        attaching = self._attachments and self._attachments.attached(request, caller)
         with attaching or nullcontext(), table.lock:
-            existing = table.staged.get(key)
-            if existing is None:
+            if key in table.staged:
+                self._targets(caller).stage(self._target(path, disk, use))
+            else:
                 self._require_usable(disk, request.volume_capability)
                 with table.staged.changing(key, use):
                     self._targets(caller).stage(self._target(path, disk, use))
-            elif _staged_capability(existing) == _staged_capability(use):
-                self._targets(caller).stage(self._target(path, disk, use))
-            else:
-                raise IncompatibleRepeat(
-                    f"volume {single_quoted(disk.id)} is already staged at "
-                    f"{single_quoted(path)} with a different volume_capability"
-                )
         return csi_pb2.NodeStageVolumeResponse()
 
     def NodeUnstageVolume(
@@ -151,7 +150,7 @@ class NodeService:
                 del table.staged[request.volume_id, path]
             else:
                 self._disk(request.volume_id)
-        if self._attachments and all(id != request.volume_id for id, _ in list(table.staged)):
+        if self._attachments:
             self._attachments.detach(request.volume_id, caller)
         return csi_pb2.NodeUnstageVolumeResponse()
 
@@ -265,10 +264,7 @@ class NodeService:
             disk = inline_volumes.as_disk(request.volume_id)
         else:
             disk = self._disk(request.volume_id)
-            if (
-                self._metadata.attachment(disk.id) is None
-                and PUBLISH_UNPUBLISH_VOLUME in self._capabilities
-            ):
+            if self._metadata.attachment(disk.id) is None and self._config.attaches_disks:
                 raise NotAtPath(f"volume {single_quoted(disk.id)} is not attached to this node")
         volume_health = health.of_volume(disk, self._metadata.instance().health)
         return csi_pb2.NodeGetVolumeHealthResponse(volume_health=volume_health)
@@ -352,15 +348,19 @@ class NodeService:
         # The instance may have stopped while this call waited for the mount table's lock.
         self._metadata.require_running()
         access.check_multi_node(disk, capability)
-        if PUBLISH_UNPUBLISH_VOLUME not in self._capabilities:
+        if not self._config.attaches_disks:
             return
         attachment = self._metadata.attachment(disk.id)
         if attachment is None or attachment.state is not AttachmentState.ATTACHED:
-            node_id = self._metadata.node_id()
+            remedy = (
+                "call NodeStageVolume again"
+                if self._attachments
+                else "call ControllerPublishVolume first, "
+                "or set driver.attach_on_stage for attachRequired: false"
+            )
             raise NotUsable(
                 f"volume {single_quoted(disk.id)} is not attached to node "
-                f"{single_quoted(node_id)}; call ControllerPublishVolume first, "
-                "or set driver.attach_on_stage for attachRequired: false"
+                f"{single_quoted(self._metadata.node_id())}; {remedy}"
             )
 
     def _require_staged(self, table: MountTable, volume_id: str, staging: str) -> None:

@@ -7,48 +7,78 @@ the disk itself, so the disk still needs a slot, and must be in the node's zone.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
-from mockdriver.cloud.errors import NotAttached
-from mockdriver.driver import access
+from csi_spec import csi_pb2
+from mockdriver.cloud import AttachmentState
+from mockdriver.driver import access, attachments, status
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.node_metadata import NodeMetadata
+from mockdriver.request_errors import AttachmentChanged
+
+
+def stage_attaches(context: DriverContext, volume_id: str, node_id: str) -> bool:
+    """Return whether a stage attaches a volume. It leaves someone else's attachment as it is."""
+    if not context.config.attach_on_stage:
+        return False
+    existing = context.cloud.inspect(lambda store: store.attachments.get((volume_id, node_id)))
+    return (
+        existing is None
+        or existing.state in (AttachmentState.DETACHING, AttachmentState.BUSY)
+        or access.is_attached_by_node(existing.tags)
+    )
 
 
 class StageAttachments:
     def __init__(self, context: DriverContext, metadata: NodeMetadata) -> None:
-        self._cloud = context.client
-        self._any_zone = not context.has_topology
+        self._context = context
         self._metadata = metadata
 
     @contextmanager
-    def attached(self, volume_id: str, caller: RpcContext) -> Iterator[None]:
+    def attached(
+        self, request: csi_pb2.NodeStageVolumeRequest, caller: RpcContext
+    ) -> Iterator[None]:
         """Attach a disk for the `with` block that stages it.
 
-        If the block fails, the disk is detached again, because a CO need not unstage a volume after
-        a final error.
+        A CO need not unstage a volume after a final error, so such an error detaches the disk.
         """
-        node_id, existing = self._metadata.node_id(), self._metadata.attachment(volume_id)
-        if existing and not (existing.pending and access.is_attached_by_node(existing.tags)):
-            yield
-            return
-        attachment = self._cloud.attach(
-            volume_id, node_id, caller, tags=access.NODE_TAGS, any_zone=self._any_zone
-        )
-        self._cloud.wait_until_attached(attachment, caller)
-        self._cloud.record_write(node_id, volume_id, attachment)
+        context, node_id = self._context, self._metadata.node_id()
+        volume_id, capability = request.volume_id, request.volume_capability
         try:
+            if stage_attaches(context, volume_id, node_id):
+                context.check_file_system_modes("volume_capability", [capability])
+                tags = access.stage_tags(capability.access_mode.mode)
+                attachments.attach(
+                    context, volume_id, node_id, caller, capability=capability, tags=tags
+                )
             yield
-        except Exception:
-            self.detach(volume_id, caller)
+        except Exception as error:
+            if self._is_final(error):
+                self._roll_back(volume_id, caller, error)
             raise
 
     def detach(self, volume_id: str, caller: RpcContext) -> None:
-        """Detach a disk, unless someone else has attached or published it."""
-        attachment = self._metadata.attachment(volume_id)
-        if attachment is not None and access.is_attached_by_node(attachment.tags):
-            with suppress(NotAttached):
-                detaching = self._cloud.detach(volume_id, attachment.instance, caller)
-                self._cloud.wait_until_detached(detaching, caller)
-            self._cloud.record_write(attachment.instance, volume_id, None)
+        """Detach a disk, unless it is staged, or someone else has attached or published it."""
+        node_id, existing = self._metadata.node_id(), self._metadata.attachment(volume_id)
+        if existing is not None:
+            _, staging_paths = self._context.mounts.paths_of(volume_id, node_id)
+            if staging_paths or not access.is_attached_by_node(existing.tags):
+                return
+            attachments.detach(self._context, volume_id, node_id, caller)
+        # Record this even if the disk was gone, because an earlier call may have timed out.
+        self._context.client.record_write(node_id, volume_id, None)
+
+    def _roll_back(self, volume_id: str, caller: RpcContext, cause: Exception) -> None:
+        """Detach the disk of a failed stage, or else raise an error that is not final."""
+        try:
+            self.detach(volume_id, caller)
+        except Exception as error:
+            if self._is_final(error):
+                raise AttachmentChanged(f"{cause}; detaching the disk failed: {error}") from error
+            raise
+
+    def _is_final(self, error: Exception) -> bool:
+        codes = status.codes_of(self._context.config.error_mapping)
+        code, _ = status.status_of(error, "NodeStageVolume", codes)
+        return code.name not in status.NOT_FINAL

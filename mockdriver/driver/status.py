@@ -82,6 +82,9 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.CallerGone: Code.CANCELLED,
 }
 
+NOT_FINAL = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", "UNAVAILABLE", "ABORTED"})
+"""The status codes that leave open whether the operation happened."""
+
 MAX_MESSAGE_CHARACTERS = 1_000
 """Keeps a status message within gRPC's 16 KiB header limit.
 

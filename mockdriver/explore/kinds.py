@@ -129,7 +129,7 @@ _THOROUGH = (
     Kind(
         "full-node",
         {},
-        rpcs=("NodeGetInfo", "ControllerGetNodeInfo", "ControllerPublishVolume"),
+        rpcs=("NodeGetInfo", "ControllerGetNodeInfo", "ControllerPublishVolume", "NodeStageVolume"),
         may_fail=True,
         cloud_change="fill-node",
     ),

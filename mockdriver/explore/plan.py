@@ -55,9 +55,13 @@ class Plan:
             if not any(fnmatchcase(rpc, pattern) for pattern in self.rpcs):
                 continue
             deadlines = [c.original.deadline_seconds for c in baseline.calls if c.rpc == rpc]
+            kinds = self.kinds
+            if rpc == "NodeStageVolume" and call_counts.get("ControllerPublishVolume"):
+                # A stage needs a slot only if no publish has attached the disk.
+                kinds = [kind for kind in kinds if kind.cloud_change != "fill-node"]
             for position in range(1, count + 1):
                 deadline = deadlines[position - 1] if position <= len(deadlines) else 0
-                for kind in self.kinds:
+                for kind in kinds:
                     if _applies(kind, rpc, position, deadline):
                         yield Injection(rpc, position, kind)
 

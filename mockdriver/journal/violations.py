@@ -110,6 +110,11 @@ class Deviation(StrEnum):
     Before Kubernetes 1.32 it counted only the volumes of pods. Later releases also count
     VolumeAttachments, but from a cache that can lag.
     """
+    UNCOORDINATED_STAGE = auto()
+    """A kubelet stages a volume while another node has it, or before a slot is free.
+
+    With `attachRequired: false`, no VolumeAttachment makes a new pod wait for an old pod's unstage.
+    """
 
 
 PRESETS: Mapping[str, frozenset[Rule | Hazard | OptionalCheck | Deviation]] = {

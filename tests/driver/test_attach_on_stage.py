@@ -7,9 +7,9 @@ from tests.driver.small_driver import ImpatientPeer, Peer, capability, request_c
 
 
 class Kubelet(ScenarioDriver):
-    def __init__(self, directory):
+    def __init__(self, directory, **settings):
         super().__init__(
-            {"attach_on_stage": True},
+            {"attach_on_stage": True, **settings},
             instance_types={"t": {"slots": 2}},
             instances=[{"id": "i-1", "type": "t"}],
             disks=["a", "b", "c"],
@@ -65,7 +65,63 @@ def test_unstage_keeps_an_attachment_of_the_controller(kubelet):
     assert kubelet.listed() == ["a"]
 
 
-def test_failed_stage_frees_its_slot(kubelet):
+def test_stage_and_unstage_leave_a_manual_attachment_as_it_is(kubelet):
+    kubelet.control("Attach", instance="i-1", disk="a")
+
+    assert kubelet.send("NodeStageVolume", "a") == kubelet.send("NodeUnstageVolume", "a") == "OK"
+    assert kubelet.control("GetAttachment", instance="i-1", disk="a").out_of_band
+
+
+@pytest.mark.parametrize(
+    ("faults", "code", "left"),
+    [
+        ({"describe_disks": "INTERNAL"}, "INTERNAL", []),
+        ({"describe_disks": "UNAVAILABLE"}, "UNAVAILABLE", ["a"]),
+        ({"attach": "INTERNAL"}, "INTERNAL", []),
+        ({"attach": "INTERNAL", "detach": "INTERNAL"}, "ABORTED", ["a"]),
+        ({"attach": "INTERNAL", "detach": "UNAVAILABLE"}, "UNAVAILABLE", ["a"]),
+    ],
+)
+def test_stage_keeps_its_slot_only_after_an_error_that_is_not_final(kubelet, faults, code, left):
+    kubelet.control("SetTransitions", attach="5s", detach="5s")
+    for api, injected in faults.items():
+        fault = {"cloud_api": api, "code": injected, "when": "after", "times": 1}
+        kubelet.control("Faults.CreateFault", fault=fault)
+
+    assert kubelet.send("NodeStageVolume", "a") == code
+    assert kubelet.listed() == left
+
+
+def test_failed_repeat_keeps_a_staged_volume_attached(kubelet):
+    kubelet.send("NodeStageVolume", "a")
+    (kubelet.directory / "a").rmdir()
+
+    assert kubelet.send("NodeStageVolume", "a") == "FAILED_PRECONDITION"
+    assert kubelet.listed() == ["a"]
+
+
+@pytest.mark.parametrize("can_publish", [True, False])
+def test_detached_volume_must_be_staged_again(tmp_path, can_publish):
+    names = ("PUBLISH_UNPUBLISH_VOLUME", "LIST_VOLUMES_PUBLISHED_NODES", "GET_NODE_INFO")
+    capabilities = {
+        "controller": dict.fromkeys(names, can_publish),
+        "node": {"NODE_INFO_FROM_CONTROLLER": can_publish},
+    }
+    kubelet = Kubelet(tmp_path, capabilities=capabilities)
+    kubelet.send("NodeStageVolume", "a")
+    kubelet.control("Detach", instance="i-1", disk="a")
+
+    assert kubelet.send("NodePublishVolume", "a") == "FAILED_PRECONDITION"
+    assert kubelet.driver.journal.entries()[-1].message.endswith("call NodeStageVolume again")
+    assert kubelet.send("NodeStageVolume", "a") == kubelet.send("NodePublishVolume", "a") == "OK"
+
+
+@pytest.mark.parametrize("follows_timeout", [False, True])
+def test_failed_stage_frees_its_slot(kubelet, follows_timeout):
+    if follows_timeout:
+        kubelet.control("SetTransitions", attach="held")
+        kubelet.send("NodeStageVolume", "a", ImpatientPeer())
+        kubelet.control("Release")
     (kubelet.directory / "a").rmdir()
 
     assert kubelet.send("NodeStageVolume", "a") == "FAILED_PRECONDITION"

@@ -21,6 +21,7 @@ from mockdriver.journal.violations import OptionalCheck, Violations
 from mockdriver.runtime import Runtime, WallRuntime
 
 _LOOKUPS = ("ControllerGetNodeInfo", "NodeGetInfo")
+_ATTACHES = ("ControllerPublishVolume", "NodeStageVolume")
 
 _MIN_STREAKS = 10_000
 """How many streaks are followed for each RPC, unless the journal holds more calls than that."""
@@ -78,7 +79,7 @@ class Backoff:
             self.followed_rpcs.discard(call.rpc)
 
     def fail(self, call: Call, error: Exception, code: str) -> None:
-        if call.rpc == "ControllerPublishVolume" and code == "RESOURCE_EXHAUSTED":
+        if call.rpc in _ATTACHES and code == "RESOURCE_EXHAUSTED":
             self._refreshes_due[call.node_id] = self._refreshes_due.get(call.node_id, 0) + 1
             self.followed_rpcs.update(_LOOKUPS)
         self.followed_rpcs.add(call.rpc)

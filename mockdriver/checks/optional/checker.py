@@ -98,7 +98,9 @@ class OptionalChecker:
         if rpc not in VOLUME_RPCS:
             return
         self._concurrency.running[call.sequence] = call, caller
-        if rpc == "ControllerPublishVolume":
+        if rpc == "ControllerPublishVolume" or (
+            rpc == "NodeStageVolume" and self.driver.config.attach_on_stage
+        ):
             with self._lock:
                 if finding := self._limits.check(call):
                     self._journal.count(finding)

@@ -1,4 +1,4 @@
-"""Detects a ControllerPublishVolume call beyond the volume limit that the CO was told."""
+"""Detects an attach beyond the volume limit that the CO was told."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Limits:
         self._nodes[response.node_id] = told
 
     def check(self, call: Call) -> Violations | None:
-        """Return a finding if the CO has already filled the node of a publish request."""
+        """Return a finding if the CO has already filled the node of a publish or a stage."""
         node_id, told = call.node_id, self._nodes.get(call.node_id)
         if told is None:
             return None
@@ -68,7 +68,7 @@ class Limits:
         store = self._cloud.core.store
         if (call.request.volume_id, node_id) in store.attachments:
             return None  # A repeated call needs no further slot.
-        recorded = self._history.steps.volumes_on(node_id)
+        recorded = {*self._history.steps.volumes_on(node_id), call.request.volume_id}
         absent = sum((volume_id, node_id) not in store.attachments for volume_id in recorded)
         if store.attachments_on.size(node_id) + absent <= max(told.max_volumes, told.node_side):
             return None  # `absent` includes the requested volume.
@@ -84,7 +84,9 @@ class Limits:
             f"and the CO was told a limit of {limit}{formula}"
         )
         deviation = None
-        if (unsettled := len(in_use) - sum(map(_is_wanted, in_use))) > len(in_use) - limit:
+        if call.rpc == "NodeStageVolume":
+            deviation = Deviation.UNCOORDINATED_STAGE
+        elif (unsettled := len(in_use) - sum(map(_is_wanted, in_use))) > len(in_use) - limit:
             detail += f"; the CO has not finished unpublishing {unsettled} of them"
             deviation = Deviation.UNSETTLED_SLOT
         return Violations(OptionalCheck.OVER_LIMIT, 1, call.sequence, call.rpc, detail, deviation)

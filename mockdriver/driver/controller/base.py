@@ -39,11 +39,7 @@ class ControllerBase:
         access.check_modes_supported(
             field, volume_capabilities, self._capabilities, SINGLE_NODE_MULTI_WRITER
         )
-        if self._context.config.reject_multi_node_file_systems:
-            allow_read_only = self._region.provider.read_only_many_file_systems
-            access.check_single_node_file_systems(
-                field, volume_capabilities, allow_read_only=allow_read_only
-            )
+        self._context.check_file_system_modes(field, volume_capabilities)
 
     def _check_parameters(self, values: Mapping[str, str]) -> None:
         config = self._context.config

@@ -17,7 +17,6 @@ from mockdriver.driver.capabilities import (
     MODIFY_VOLUME,
     NODE_EXPAND_VOLUME,
     ONLINE,
-    PUBLISH_UNPUBLISH_VOLUME,
 )
 from mockdriver.driver.controller import placement
 from mockdriver.driver.controller.base import ControllerBase
@@ -78,10 +77,10 @@ class ProvisioningRpcs(ControllerBase):
     def _mounted_on(self, volume_id: str) -> list[str]:
         """Return the nodes whose mounts keep a volume from being deleted or expanded offline.
 
-        With PUBLISH_UNPUBLISH_VOLUME, the list is empty and only attachments count as use. A dead
+        If the driver attaches disks, the list is empty and only attachments count as use. A dead
         node never unmounts after a forced detach, so its mounts would block the volume forever.
         """
-        if PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
+        if self._context.config.attaches_disks:
             return []
         return self._context.mounts.nodes_using(volume_id)
 

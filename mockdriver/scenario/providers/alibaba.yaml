@@ -110,6 +110,8 @@ error_codes:
 rpc_error_codes:
   ControllerPublishVolume: &aborted {Throttled: ABORTED}
   ControllerUnpublishVolume: *aborted
+  NodeStageVolume: *aborted
+  NodeUnstageVolume: *aborted
   CreateVolume: &internal {Throttled: INTERNAL}
   DeleteVolume: *internal
   CreateSnapshot: *internal

@@ -199,6 +199,9 @@ rpc_error_codes:
   DeleteVolume: {Throttled: UNKNOWN, DiskInUse: UNKNOWN}
   ControllerPublishVolume: &internal {Throttled: INTERNAL}
   ControllerUnpublishVolume: *internal
+  # The real driver never attaches on the node. These apply to attach_on_stage.
+  NodeStageVolume: *internal
+  NodeUnstageVolume: *internal
   ControllerModifyVolume: *internal
   ControllerExpandVolume: {Throttled: INTERNAL, DiskNotFound: INTERNAL}
   CreateSnapshot: *internal
