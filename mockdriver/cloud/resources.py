@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from mockdriver.cloud.ids import GENERIC_IDS, IdFormats, format_id
 from mockdriver.cloud.quotas import Quota
-from mockdriver.cloud.transitions import NO_WAITING, Pending, Transition, Transitions
+from mockdriver.cloud.transitions import NO_WAITING, Pending, Transitions
 
 NO_TAGS: Mapping[str, str] = {}
 
@@ -158,31 +158,6 @@ class NetworkInterface:
 
     id: str
     instance: str
-
-
-@dataclass(frozen=True, slots=True)
-class SessionChange:
-    """A resource that was added or removed, a session's start, or a transition that it overrides.
-
-    A resource is identified by its table and its position, because an id can be reused.
-    """
-
-    session: str
-    """Empty for a removal that no open session has made."""
-    kind: str
-    position: int
-    removed: NetworkInterface | None = None
-    """The network interface to restore when the session ends."""
-    detached: tuple[str, ...] = ()
-    """The id of a removed or detached resource, followed by its instance if it has one."""
-    previous_owner: str = ""
-    previous_transition: Transition | None = None
-    last_positions: Mapping[str, int] = field(default_factory=dict)
-    """For a session's start: the position of the newest disk and attachment, by kind."""
-
-    @property
-    def owner(self) -> str:
-        return self.previous_owner if self.detached else self.session
 
 
 @dataclass(frozen=True, slots=True)

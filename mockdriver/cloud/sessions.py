@@ -1,10 +1,16 @@
 """Records what each session adds to the cloud, and undoes it.
 
 A session is one test's use of a shared server. It owns the disks, attachments and network
-interfaces that it adds, and `undo` removes nothing else. Putting a resource back is not adding it:
-what was removed out of band while the session was open returns to its previous owner, if it had
-one. So does what another open session has removed, and what the driver has removed if it existed
-when an open session started.
+interfaces that it adds, and `undo` removes nothing else.
+
+Putting a resource back is not adding it. For example, if a test detaches a disk and attaches it
+again, the attachment returns to its previous owner, if it had one. A session can put back:
+
+* What existed when the session opened.
+* What was removed out of band while the session was open.
+* What another open session has removed.
+
+An owner that removes its own resource gives it up, so whoever adds it again owns it.
 
 The changes are recorded in the store, in the transaction that makes them, so the record survives a
 restart exactly if the change does.
@@ -12,19 +18,21 @@ restart exactly if the change does.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
-from typing import Any, cast
+from typing import Any, TypeGuard, TypeVar, cast
 
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.errors import NetworkInterfaceNotFound
 from mockdriver.cloud.operator import Operator
-from mockdriver.cloud.resources import (
-    Attachment,
-    AttachmentState,
-    Disk,
-    NetworkInterface,
-    SessionChange,
+from mockdriver.cloud.resources import Attachment, AttachmentState, Disk, NetworkInterface
+from mockdriver.cloud.session_records import (
+    Identity,
+    OwnedResource,
+    SeenRemoval,
+    SessionRemoval,
+    SessionStart,
+    TransitionOverride,
 )
 from mockdriver.cloud.store import Store
 from mockdriver.cloud.tables import Table
@@ -32,8 +40,9 @@ from mockdriver.cloud.transitions import Transition
 
 Resource = Disk | Attachment | NetworkInterface
 
-_OPENED = "opened"
-"""The kind of the record that marks where an open session starts."""
+_Record = TypeVar(
+    "_Record", SessionStart, OwnedResource, SessionRemoval, SeenRemoval, TransitionOverride
+)
 
 
 class SessionOperator(Operator):
@@ -45,14 +54,14 @@ class SessionOperator(Operator):
 
     def open(self) -> None:
         with self._core as store:
-            _start_of(store, self._session)
+            _open(store, self._session)
 
     def override_transitions(self, **transitions: Transition) -> None:
         """Set transitions until the session ends."""
         with self._core as store:
             for name, transition in transitions.items():
                 previous = getattr(store.region.transitions, name)
-                _append(store, self._session, name, previous_transition=previous)
+                store.sessions.add_override(self._session, name, previous)
                 _set_transition(store, name, transition)
 
     def remove_network_interfaces(
@@ -69,7 +78,7 @@ class SessionOperator(Operator):
                 interface
                 for owner in ("", self._session)
                 for interface in interfaces
-                if _owner_at(store, table, table.position(interface.id)) == owner
+                if store.sessions.owner_at(table.kind, table.position(interface.id)) == owner
             ]
             if count > len(removable):
                 raise NetworkInterfaceNotFound(instance, count, len(removable))
@@ -78,13 +87,11 @@ class SessionOperator(Operator):
 
     def _reserved_interface_ids(self, store: Store) -> set[str]:
         """Keep a generated id from putting back an interface that someone else has removed."""
-        return {
-            change.detached[0]
-            for change in store.session_changes
-            if change.kind == store.network_interfaces.kind
-            and change.detached
-            and change.session != self._session
-        }
+        records = store.sessions
+        removed = {item.identity for item in records.removals}
+        removed |= {item.identity for item in _of(self._session, records.seen)}
+        removed -= {item.identity for item in _of(self._session, records.removals)}
+        return {item.id for item in removed if item.kind == store.network_interfaces.kind}
 
 
 def owners_on(store: Store, instance: str) -> set[str]:
@@ -94,17 +101,30 @@ def owners_on(store: Store, instance: str) -> set[str]:
         (store.network_interfaces, store.interfaces_on),
     ]
     return {
-        _owner_at(store, table, position)
+        store.sessions.owner_at(table.kind, position)
         for table, index in devices
         for position in index.by_position(instance)
     } - {""}
+
+
+def identity_of(item: Resource) -> Identity:
+    if isinstance(item, Disk):
+        return Identity("disk", item.id)
+    if isinstance(item, Attachment):
+        return Identity("attachment", item.disk, item.instance)
+    return Identity("network interface", item.id, item.instance)
+
+
+def _of(session: str | None, table: Table[Any, _Record]) -> list[_Record]:
+    """Return the records of a session, or of all sessions, oldest first."""
+    return [record for record in table if session in (None, record.session)]
 
 
 # ---------------------------------------------------------------------------------------- recording
 
 
 class _RecordingCore:
-    """Wraps a CloudCore, and adds the SessionChange records to each of its transactions."""
+    """Wraps a CloudCore, and adds the session records to each of its transactions."""
 
     def __init__(self, core: CloudCore, session: str) -> None:
         self._core, self._session = core, session
@@ -117,107 +137,105 @@ class _RecordingCore:
 
     def __exit__(self, *error: object) -> None:
         try:
-            if self._session or self._core.store.session_changes:
-                _record(self._core.store, self._session)
+            _record(self._core.store, self._session)
         finally:
             self._core.__exit__(*error)
 
 
+def _open(store: Store, session: str) -> None:
+    if session not in store.sessions.starts:
+        positions = {table.kind: table.last_position for table in (store.disks, store.attachments)}
+        store.sessions.starts.add(SessionStart(session, positions))
+
+
 def _record(store: Store, session: str) -> None:
-    start = _start_of(store, session) if session else 0
-    added = []
+    """Record the changes of an out-of-band transaction."""
+    if session:
+        _open(store, session)  # A reset or a cleanup of all sessions can have removed its start.
+    for position, item in _removed(store):
+        _record_removal(store, session, position, item)
     for table, position, previous in store.undo_log():
-        current = table.at(position)
-        if isinstance(previous, Resource) and _is_removal(store, previous, current):
-            _record_removal(store, session, table, position, previous)
-        elif previous is None and isinstance(current, Resource):
-            added.append((table.kind, position, _identity(current)))
-    removals = {
-        (change.kind, change.detached): change
-        for order, change in store.session_changes.items()
-        if change.detached and (change.session or order > start)
-    }
-    for kind, position, identity in added:
-        owner = session
-        if removal := removals.get((kind, identity)):
-            owner = removal.previous_owner
-            _forget(store, removal)
-        if session and owner:
-            store.session_changes.put(SessionChange(owner, kind, position))
+        if previous is None and isinstance(added := table.at(position), Resource):
+            _record_addition(store, session, position, identity_of(added))
 
 
 def record_driver_removals(store: Store) -> None:
-    """Record what this transaction of the cloud API has removed, if it is older than a session.
+    """Record what a transaction of the cloud API has removed."""
+    if store.sessions.starts:
+        for position, item in _removed(store):
+            _show_removal(store, position, identity_of(item), is_out_of_band=False)
 
-    The other removals are left out, because a killed test's session never ends.
-    """
-    if not store.session_changes:
-        return
+
+def _removed(store: Store) -> Iterator[tuple[int, Resource]]:
+    """Yield each resource that this transaction has removed, with its position."""
     for table, position, previous in store.undo_log():
-        if not (
-            isinstance(previous, Resource) and _is_removal(store, previous, table.at(position))
-        ):
-            continue
-        starts = (change.last_positions.get(table.kind, 0) for change in store.session_changes)
-        if any(position <= start for start in starts):
-            _record_removal(store, "", table, position, previous)
+        if isinstance(previous, Resource) and _is_removal(store, previous, table.at(position)):
+            yield position, previous
 
 
 def _is_removal(store: Store, previous: Resource, current: Resource | None) -> bool:
     """Count a slow detach when it starts, and its end only if a forced attach replaces it."""
     if _is_detaching(previous):
-        return current is None and cast(Any, _identity(previous)) in store.attachments
+        return current is None and (previous.disk, previous.instance) in store.attachments
     return current is None or _is_detaching(current)
 
 
-def _is_detaching(item: Resource) -> bool:
+def _is_detaching(item: Resource) -> TypeGuard[Attachment]:
     return isinstance(item, Attachment) and item.state is AttachmentState.DETACHING
 
 
-def _record_removal(
-    store: Store, session: str, table: Table[Any, Any], position: int, item: Resource
-) -> None:
-    owner = _owner_at(store, table, position)
+def _record_removal(store: Store, session: str, position: int, item: Resource) -> None:
+    identity = identity_of(item)
+    owner = store.sessions.owner_at(identity.kind, position)
     if session and owner == session:
+        _give_up(store, owner, identity)
         return
-    change = SessionChange(
-        session, table.kind, position, detached=_identity(item), previous_owner=owner
-    )
-    if isinstance(item, NetworkInterface) and item.instance in store.instances and not owner:
-        change = replace(change, removed=item)
-    if (table.kind, position) in store.session_changes:
-        _forget(store, change)  # The new record must come last.
-    store.session_changes.put(change)
+    _show_removal(store, position, identity, is_out_of_band=True)
+    if session:
+        to_restore = None
+        if isinstance(item, NetworkInterface) and item.instance in store.instances and not owner:
+            to_restore = item
+        store.sessions.removals.put(SessionRemoval(session, identity, owner, to_restore))
 
 
-def _identity(item: Resource) -> tuple[str, ...]:
-    if isinstance(item, Disk):
-        return (item.id,)
-    return item.disk if isinstance(item, Attachment) else item.id, item.instance
+def _show_removal(store: Store, position: int, identity: Identity, *, is_out_of_band: bool) -> None:
+    """Give each open session that can put a resource back its own record of the removal."""
+    records, kind = store.sessions, identity.kind
+    owner = records.owner_at(kind, position)
+    for start in records.starts:
+        earlier = records.seen.get((start.session, identity))
+        existed = start.had(kind, position) or (earlier is not None and earlier.existed_at_start)
+        if existed or is_out_of_band:
+            records.seen.put(SeenRemoval(start.session, identity, owner, existed))
 
 
-def _start_of(store: Store, session: str) -> int:
-    """Return the place of a session's start among the records. A reset can have removed it."""
-    for order, change in store.session_changes.items():
-        if (change.kind, change.session) == (_OPENED, session):
-            return order
-    positions = {table.kind: table.last_position for table in (store.disks, store.attachments)}
-    return _append(store, session, _OPENED, last_positions=positions)
+def _record_addition(store: Store, session: str, position: int, identity: Identity) -> None:
+    if not session:
+        _forget_removal(store, identity)
+        return
+    records, owner = store.sessions, session
+    if removal := records.seen.get((session, identity)) or records.removals.get(identity):
+        owner = removal.owner
+        _forget_removal(store, identity)
+    if owner:
+        records.owned.put(OwnedResource(owner, identity.kind, position))
 
 
-def _append(store: Store, session: str, kind: str, **fields: Any) -> int:
-    order = store.session_changes.last_position + 1
-    store.session_changes.put(SessionChange(session, kind, order, **fields))
-    return order
+def _forget_removal(store: Store, identity: Identity) -> None:
+    """Record that a resource was put back."""
+    records = store.sessions
+    if identity in records.removals:
+        records.removals.remove(identity)
+    for seen in records.seen_removals_of(identity):
+        # The new position does not show that the resource existed at the start, so the record must.
+        if not seen.existed_at_start:
+            records.seen.remove((seen.session, identity))
 
 
-def _owner_at(store: Store, table: Table[Any, Any], position: int) -> str:
-    change = store.session_changes.get((table.kind, position))
-    return change.owner if change else ""
-
-
-def _forget(store: Store, change: SessionChange) -> None:
-    store.session_changes.remove((change.kind, change.position))
+def _give_up(store: Store, owner: str, identity: Identity) -> None:
+    for seen in store.sessions.seen_removals_of(identity):
+        if seen.owner == owner:
+            store.sessions.seen.remove((seen.session, identity))
 
 
 # ------------------------------------------------------------------------------------------ undoing
@@ -258,6 +276,10 @@ def undo(
         for interface in _owned(store, store.network_interfaces, session):
             store.network_interfaces.remove(interface.id)
             result.resources.append(interface)
+        for position, item in _removed(store):
+            identity = identity_of(item)
+            if owner := store.sessions.owner_at(identity.kind, position):
+                _give_up(store, owner, identity)
         result.resources += _restore_interfaces(store, session)
         result.transitions = _restore_transitions(store, session)
         _close(store, session)
@@ -265,30 +287,23 @@ def undo(
 
 
 def _owned(store: Store, table: Table[Any, Any], session: str | None) -> list[Any]:
-    changes = [change for change in store.session_changes if change.kind == table.kind]
-    # Release 0.6.0 recorded an attachment that was put back as both detached and added.
-    put_back = {(item.session, item.detached) for item in changes if not item.previous_owner}
     return [
         item
-        for change in changes
-        if change.owner and session in (None, change.owner) and (item := table.at(change.position))
-        if (change.owner, _identity(item)) not in put_back
+        for owned in _of(session, store.sessions.owned)
+        if owned.kind == table.kind and (item := table.at(owned.position))
     ]
 
 
-def _changes_of(store: Store, session: str | None) -> list[SessionChange]:
-    changes = store.session_changes
-    return [change for change in changes if change.session and session in (None, change.session)]
-
-
 def _restore_interfaces(store: Store, session: str | None) -> list[NetworkInterface]:
-    table, restored = store.network_interfaces, []
-    for change in _changes_of(store, session):
-        if (interface := change.removed) is None:
+    records, table, restored = store.sessions, store.network_interfaces, []
+    for removal in _of(session, records.removals):
+        if (interface := removal.interface_to_restore) is None:
             continue
-        _forget(store, change)
+        _forget_removal(store, removal.identity)
         id = interface.id
-        is_back = table.get(id) == interface and not _owner_at(store, table, table.position(id))
+        is_back = table.get(id) == interface and not records.owner_at(
+            table.kind, table.position(id)
+        )
         if interface.instance in store.instances and not is_back:
             while id in table:  # Another interface has since been given the id.
                 id += "-restored"
@@ -299,18 +314,16 @@ def _restore_interfaces(store: Store, session: str | None) -> list[NetworkInterf
 
 def _restore_transitions(store: Store, session: str | None) -> int:
     """Undo each override. If a later one is still in force, its end restores the value instead."""
-    count = 0
-    for change in reversed(_changes_of(store, session)):
-        if (previous := change.previous_transition) is None:
-            continue
-        _forget(store, change)
-        count += 1
-        overrides = (item for item in store.session_changes if item.kind == change.kind)
-        if later := next((item for item in overrides if item.position > change.position), None):
-            store.session_changes.put(replace(later, previous_transition=previous))
+    overrides = store.sessions.overrides
+    ended = _of(session, overrides)
+    for override in reversed(ended):
+        overrides.remove(override.number)
+        same = (item for item in overrides if item.name == override.name)
+        if later := next((item for item in same if item.number > override.number), None):
+            overrides.put(later._replace(previous=override.previous))
         else:
-            _set_transition(store, change.kind, previous)
-    return count
+            _set_transition(store, override.name, override.previous)
+    return len(ended)
 
 
 def _set_transition(store: Store, name: str, transition: Transition) -> None:
@@ -319,19 +332,16 @@ def _set_transition(store: Store, name: str, transition: Transition) -> None:
 
 
 def _close(store: Store, session: str | None) -> None:
-    """Drop the records that no open session needs."""
-    for change in _changes_of(store, session):
-        if change.kind == _OPENED:
-            _forget(store, change)
-        # After a cleanup of all sessions, a running test may still put back what it has removed.
-        elif change.detached and session:
-            store.session_changes.put(replace(change, session=""))
-    follows_open_session = False
-    for change in store.session_changes:
-        follows_open_session |= change.kind == _OPENED
-        table = store.tables_by_kind.get(change.kind)
-        if table is None or table.at(change.position):
-            continue
-        is_removal = change.detached or change.removed
-        if not (is_removal and (change.session or follows_open_session)):
-            _forget(store, change)
+    """Drop a session's records, except those of the resources that it had to leave."""
+    records = store.sessions
+    for start in _of(session, records.starts):
+        records.starts.remove(start.session)
+    for seen in _of(session, records.seen):
+        records.seen.remove((seen.session, seen.identity))
+    # After a cleanup of all sessions, a running test may still put back what it has removed.
+    if session is not None:
+        for removal in _of(session, records.removals):
+            records.removals.remove(removal.identity)
+    for owned in records.owned:
+        if store.tables_by_kind[owned.kind].at(owned.position) is None:
+            records.owned.remove((owned.kind, owned.position))

@@ -49,11 +49,11 @@ from mockdriver.cloud.resources import (
     InstanceType,
     NetworkInterface,
     Region,
-    SessionChange,
     Tombstone,
     Zone,
     to_gib,
 )
+from mockdriver.cloud.session_records import SessionRecords
 from mockdriver.cloud.tables import Groups, Sums, Table, Undo
 from mockdriver.cloud.transitions import Pending
 
@@ -192,9 +192,7 @@ class Store:
             self._pending_snapshots,
             self._due,
         )
-        self.session_changes = Table[tuple[str, int], SessionChange](
-            SessionChange, attrgetter("kind", "position"), KeyError, undo
-        )
+        self.sessions = SessionRecords(undo)
         self.tables_by_kind = {table.kind: table for table in self.tables}
         self.commit()
 
@@ -221,7 +219,7 @@ class Store:
             self.disks,
             self.attachments,
             self.snapshots,
-            self.session_changes,
+            *self.sessions.tables,
         )
 
     @property

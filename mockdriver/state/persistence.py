@@ -29,7 +29,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.journal.journal import RESTART_STRIDE
 from mockdriver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.mounts.targets import VolumeAccess
-from mockdriver.state import evidence
+from mockdriver.state import earlier_sessions, evidence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
 from mockdriver.state.ownership.ledger import LEDGER_TYPES, LedgerChanges
 from mockdriver.state.ownership.owned_volumes import OwnedTargets
@@ -101,6 +101,8 @@ class StatePersister:
         self._cleared: _Cleared | None = None
         self._origins: dict[Resource, int] = {}
         self._evidence: dict[str, Any] = {}
+        self._converted: list[Key] = []
+        """Records in an earlier format. The write that stores their replacements deletes them."""
         self._rows = evidence.read_rows(state.checks.rules.tables(), self._file.records)
         if not self.is_new:
             try:
@@ -111,8 +113,7 @@ class StatePersister:
                 raise StateFileError(text) from None
 
     def _restore(self) -> None:
-        head, runtime = deserialize(_Head, self._file.head), self._state.runtime
-        store, tables = self._written, self._written.tables_by_kind
+        head, tables = deserialize(_Head, self._file.head), self._written.tables_by_kind
         unacknowledged, discarded = [], Discarded()
         self._starts = int(self._file.records.get(_STARTS, 1))
         for (kind, position), text in self._file.records.items():
@@ -133,6 +134,8 @@ class StatePersister:
                 self._evidence[name] = deserialize(evidence.RECORD_TYPES[name], text)
             elif kind == UNACKNOWLEDGED:
                 unacknowledged.append(int(position))
+            elif kind == earlier_sessions.KIND:
+                self._converted.append((kind, position))
             elif (kind, position) in (_STARTS, _HAS_LEDGER, _TABLES_START):
                 continue
             elif kind not in _MOUNT_TYPES and not kind.startswith(evidence.TABLE_PREFIX):
@@ -144,8 +147,18 @@ class StatePersister:
         origins.resume(self._origins, unacknowledged, discarded)
         origins.newest_earlier_call = max([head.newest_call, *self._origins.values()])
         self._origins.clear()
+        self._restore_cloud(head)
+        if _HAS_LEDGER not in self._file.records:
+            self._state.agents.adopt_earlier_data(self._state.content_ids(), self._mounted)
+
+    def _restore_cloud(self, head: _Head) -> None:
+        store, runtime = self._written, self._state.runtime
+        head.last_places.pop(earlier_sessions.KIND, None)
         for kind, last_position in head.last_places.items():
-            tables[kind].last_position = last_position
+            store.tables_by_kind[kind].last_position = last_position
+        earlier_sessions.convert(
+            store, (self._file.records[key] for key in sorted(self._converted))
+        )
         store.last_id = head.last_id
         # The downtime counts as elapsed time, so pending transitions can become due.
         downtime_seconds = (
@@ -154,8 +167,6 @@ class StatePersister:
         now_seconds = head.now_seconds + max(0.0, downtime_seconds)
         meters = [Meter(name) for name in API_NAMES]
         self._state.cloud.restore(CloudSnapshot(now_seconds, store, meters))
-        if _HAS_LEDGER not in self._file.records:
-            self._state.agents.adopt_earlier_data(self._state.content_ids(), self._mounted)
 
     def _read_mounts(self) -> MountsState:
         tables: dict[str, TableState] = {}
@@ -278,8 +289,8 @@ class StatePersister:
                 last_places={kind: table.last_position for kind, table in tables.items()},
                 newest_call=self._newest_call(),
             )
-            self._file.write(records, serialize(head))
-            self._written = store
+            self._file.write(records | dict.fromkeys(self._converted), serialize(head))
+            self._written, self._converted = store, []
 
     def _newest_call(self) -> int:
         journal = self._state.journal

@@ -1,20 +1,21 @@
 """A session's teardown removes what the session added, and nothing that existed before."""
 
+import json
 from contextlib import suppress
+from functools import partial
 from random import Random
 
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import NetworkInterface
 from mockdriver.cloud.errors import CloudError, TooManyFreeSlots
-from mockdriver.cloud.resources import SessionChange
 from mockdriver.control.effects import EFFECTS
 from mockdriver.control.errors import SharedState
 from mockdriver.control.services import DESCRIPTORS
+from mockdriver.state.state_file import StateFile
 from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
-from tests.driver.small_driver import Aborted
+from tests.driver.small_driver import Aborted, capability
 from tests.seeds import seed_batches
 
 SCENARIO = """\
@@ -64,37 +65,60 @@ def random_request(random):
     return random.choice(list(requests.items()))
 
 
-def random_csi_removal(random):
+def record_count(server):
+    return sum(map(len, server.cloud.core.store.sessions.tables))
+
+
+def publish(disk, node):
+    return csi_pb2.ControllerPublishVolumeRequest(
+        volume_id=disk, node_id=node, volume_capability=capability()
+    )
+
+
+def unpublish(disk, node):
+    return csi_pb2.ControllerUnpublishVolumeRequest(volume_id=disk, node_id=node)
+
+
+def send_random_csi_requests(random, server, between):
     node, disk = random.choice(["n1", "n2"]), random.choice("abcxy")
-    unpublish = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=disk, node_id=node)
-    return random.choice([unpublish, csi_pb2.DeleteVolumeRequest(volume_id=disk)])
+    short_use = [publish(disk, node), unpublish(disk, node)]
+    delete = csi_pb2.DeleteVolumeRequest(volume_id=disk)
+    for request in random.choice([short_use, short_use, [unpublish(disk, node)], [delete]]):
+        between()
+        with suppress(Aborted):
+            server.csi(request)
 
 
-def run_model(random, server):
-    """Change the cloud with sessions, without one and through CSI, with crashes in between."""
+def run_model(random, server, between=lambda: None):
+    """Change the cloud with sessions, without one and through CSI. Yield each teardown's result.
+
+    A server with a state file also crashes. `between` runs before each request.
+    """
     seen = resources(server)
     # By session: what existed at its start, what it has added, and what was never there before.
     found, added, new = {}, {"": set()}, {"": set()}
     for step in range(120):
+        between()
         before, draw, token = resources(server), random.random(), random.choice(["", *found])
         own = added[token] - found[token] if token else set()
         if draw < 0.1 or not found:
             token = connect(server)
             found[token], added[token], new[token] = before, set(), set()
         elif draw < 0.12:
-            server = PersistedServer(server.crash(), SCENARIO)
-            server.runtime.id = str(step)
+            if isinstance(server, PersistedServer):
+                server = PersistedServer(server.crash(), SCENARIO)
+                server.runtime.id = str(step)
         elif draw < 0.22 and token:
-            close(server, token)
+            cleanup = close(server, token)
             after = resources(server)
+            yield cleanup.undone, after
             assert before - after <= own
             attached = {("disk", item[1]) for item in after if item[0] == "attachment"}
             assert new[token] & after <= attached
             del found[token]
-        elif draw < 0.32:
+        elif draw < 0.4:
             own = set()
-            with suppress(Aborted):
-                server.csi(random_csi_removal(random))
+            send_random_csi_requests(random, server, between)
         else:
             rpc, fields = random_request(random)
             with suppress(CloudError):
@@ -109,10 +133,31 @@ def run_model(random, server):
             new[other] -= removed
 
 
+def connect_idle_test(server, tokens):
+    tokens.append(connect(server))
+    if len(tokens) > 30:
+        close(server, tokens.pop(0))
+
+
 @pytest.mark.parametrize("seeds", seed_batches(150))
-def test_teardown_removes_only_what_the_session_added(seeds, tmp_path_factory):
+def test_teardown_removes_only_what_the_session_added_whoever_else_connects(seeds, tmp_path):
     for seed in seeds:
-        run_model(Random(seed), PersistedServer(tmp_path_factory.mktemp("s") / "state", SCENARIO))
+        quiet, busy = PersistedServer(tmp_path / f"{seed}.db", SCENARIO), SmallServer(SCENARIO)
+        among_others = run_model(Random(seed), busy, partial(connect_idle_test, busy, []))
+        assert list(among_others) == list(run_model(Random(seed), quiet))
+
+
+@pytest.mark.parametrize(("disk", "undone"), [("b", 0), ("c", 1)])
+def test_attachment_that_the_co_keeps_removing_stays_only_if_it_existed_before(disk, undone):
+    server = SmallServer(SCENARIO)
+    token = connect(server)
+    server.csi(publish(disk, "n1"))
+    connect(server)
+    for _ in range(2):
+        server.csi(unpublish(disk, "n1"))
+        server.call("Cloud.Attach", session=token, instance="n1", disk=disk)
+
+    assert close(server, token).undone == undone
 
 
 @pytest.mark.parametrize("is_own_removal", [True, False])
@@ -127,7 +172,7 @@ def test_attachment_that_is_put_back_after_a_slow_detach_stays(is_own_removal):
     close(server, token)
 
     assert resources(server) == before
-    assert not server.cloud.core.store.session_changes
+    assert record_count(server) == 0
 
 
 @pytest.mark.parametrize("existed", [True, False])
@@ -141,12 +186,12 @@ def test_volume_that_the_co_removed_stays_only_if_it_existed_before(existed, tmp
     server.csi(csi_pb2.ControllerUnpublishVolumeRequest(volume_id="x", node_id="n2"))
     server.csi(csi_pb2.DeleteVolumeRequest(volume_id="x"))
     server = PersistedServer(server.crash(), SCENARIO)
-    assert len(server.cloud.core.store.session_changes) == (3 if existed else 1)
+    assert record_count(server) == (3 if existed else 1)
     server.call("Cloud.Attach", session=token, instance="n2", disk="x")
     close(server, token)
 
     assert resources(server) == (before if existed else empty)
-    assert not server.cloud.core.store.session_changes
+    assert record_count(server) == 0
 
 
 def test_id_that_was_removed_before_the_session_is_new():
@@ -171,22 +216,60 @@ def test_generated_interface_id_avoids_the_one_that_another_session_will_restore
     assert resources(server) == before
 
 
-def test_records_of_release_0_6_are_undone():
-    server, name = SmallServer(SCENARIO), "mockdriver-test-abc-1"
+OLD, OTHER = "mockdriver-test-abc-1", "mockdriver-test-abc-2"
+
+
+def upgraded(path, changes):
+    """Return a server whose state file had session records in the format of 0.6.0 and 0.7.0."""
+    server = PersistedServer(path, SCENARIO)
+    file = StateFile(server.crash(), server.runtime.lock())
+    file.open()
+    for order, (session, kind, position, fields) in enumerate(changes, start=8):
+        record = {"session": session, "kind": kind, "position": position, **fields}
+        file.write({("session change", order): json.dumps(record)})
+    file.close()
+    return PersistedServer(PersistedServer(file.path, SCENARIO).crash(), SCENARIO)
+
+
+def test_records_of_release_0_6_are_undone_once(tmp_path):
+    changes = [
+        (OLD, "disk", 1, {}),
+        (OLD, "disk", 99, {}),
+        (OLD, "network interface", 99, {"removed": {"id": "old", "instance": "n2"}}),
+        (OLD, "attachment", 99, {"detached": ["a", "n1"]}),
+        (OLD, "attachment", 2, {}),
+    ]
+    server = upgraded(tmp_path / "state", changes)
     before = resources(server)
-    with server.cloud.core as store:
-        for change in (
-            SessionChange(name, "disk", store.disks.position("c")),
-            SessionChange(name, "network interface", 99, NetworkInterface("old", "n2")),
-            SessionChange(name, "attachment", 99, detached=("a", "n1")),
-            SessionChange(name, "attachment", store.attachments.position(("a", "n1"))),
-        ):
-            store.session_changes.put(change)
     close(server, connect(server))
 
-    close(server, f"{name}:-1")
+    close(server, f"{OLD}:-1")
 
     assert resources(server) == before - {("disk", "c")} | {("eni", "old")}
+    assert record_count(PersistedServer(server.crash(), SCENARIO)) == 0
+
+
+def test_sessions_of_release_0_7_continue(tmp_path):
+    changes = [
+        ("", "disk", 97, {"detached": ["removed-earlier"]}),
+        (OLD, "opened", 9, {"last_positions": {"disk": 4, "attachment": 3}}),
+        ("", "disk", 98, {"detached": ["unowned"]}),
+        ("", "disk", 99, {"detached": ["owned"], "previous_owner": OTHER}),
+        ("", "attachment", 2, {"detached": ["a", "n1"], "previous_owner": OTHER}),
+        (OLD, "snapshot", 13, {"previous_transition": {"held": True}}),
+    ]
+    server, token = upgraded(tmp_path / "state", changes), f"{OLD}:-1"
+    before = resources(server)
+    server.csi(csi_pb2.DeleteVolumeRequest(volume_id="c"))
+    for id in ("removed-earlier", "unowned", "owned", "c"):
+        server.call("Cloud.AddDisk", session=token, id=id)
+
+    close(server, token)
+    assert resources(server) == before | {("disk", "unowned"), ("disk", "owned")}
+    assert server.call("Cloud.GetTransitions").snapshot == "held"
+    close(server, f"{OTHER}:-1")
+    assert resources(server) == before - {("attachment", "a", "n1")} | {("disk", "unowned")}
+    assert record_count(server) == 0
 
 
 @pytest.mark.parametrize(("ends_first", "remaining"), [(0, "after 2s"), (1, "held")])

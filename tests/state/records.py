@@ -143,5 +143,6 @@ def consistent_store(random):
             pending=pick(None, slow_transition().begin(0.0)),
         )
         store.snapshots.add(snapshot)
-    store.session_changes.add(make(r.SessionChange))
+    for table in store.sessions.tables:
+        table.add(make(table.type))
     return store

@@ -10,7 +10,6 @@ from random import Random
 import pytest
 
 from mockdriver.cloud import CloudSnapshot
-from mockdriver.cloud.resources import SessionChange
 from mockdriver.cloud.store import Store
 from mockdriver.state import persistence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
@@ -47,7 +46,7 @@ def exported_records(server):
     return sorted(
         json.dumps([table.kind, asdict(record) | {"number": 0}], sort_keys=True)
         for table in server.cloud.core.store.tables
-        if table.type is not SessionChange
+        if table not in server.cloud.core.store.sessions.tables
         for record in table
     )
 
