@@ -12,6 +12,9 @@ from zlib import crc32
 BLOCK_BYTES = 4096
 _READ_BYTES = 256 * BLOCK_BYTES
 
+_SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", 3), getattr(os, "SEEK_HOLE", 4)
+"""Some of conda's Pythons for Linux lack these constants."""
+
 Extent = tuple[int, int]
 
 
@@ -27,12 +30,12 @@ def data_extents(file: int, start: int = 0) -> Iterator[Extent]:
     end = start
     while True:
         try:
-            begin = os.lseek(file, end, os.SEEK_DATA)
+            begin = os.lseek(file, end, _SEEK_DATA)
         except OSError as error:
             if error.errno == errno.ENXIO:  # There is no more data.
                 return
             raise
-        end = os.lseek(file, begin, os.SEEK_HOLE)
+        end = os.lseek(file, begin, _SEEK_HOLE)
         yield begin, end - begin
 
 

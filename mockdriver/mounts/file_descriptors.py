@@ -1,10 +1,14 @@
-"""Closes file descriptors. The fixtures import this module, so it imports nothing of the driver."""
+"""Flags and cleanup for file descriptors. It imports no driver code, as the fixtures use it."""
 
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+O_PATH = getattr(os, "O_PATH", 0o10000000 if sys.platform == "linux" else os.O_RDONLY)
+"""Only Linux has this flag, and some of conda's Pythons lack its name."""
 
 
 @contextmanager

@@ -18,12 +18,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.mounts.file_descriptors import closing
+from mockdriver.mounts.file_descriptors import O_PATH, closing
 
 _OPEN_TREE, _MOVE_MOUNT, _FSOPEN, _FSCONFIG, _FSMOUNT, _MOUNT_SETATTR = 428, 429, 430, 431, 432, 442
 """System call numbers. Python has no wrappers for these calls, and glibc only since 2022."""
 
-PATH_ONLY = getattr(os, "O_PATH", 0) | os.O_NOFOLLOW | os.O_CLOEXEC
+PATH_ONLY = O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags that obtain a handle to a path, even to a symlink, without opening the file for I/O."""
 
 _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _CLOEXEC = -100, 0x1000, 1, 1
@@ -37,6 +37,9 @@ NOSYMFOLLOW = 0x200000
 
 FREEZE, THAW = 0xC0045877, 0xC0045878
 """The ioctl requests FIFREEZE and FITHAW."""
+
+_MAX_COPY_BYTES = 1 << 30
+"""Keeps the result of copy_file_range within a C int, which is what ctypes reads."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -70,7 +73,7 @@ def copy_range(source: int, destination: int, offset: int, length: int) -> int:
     A Python that was built for an old glibc, such as conda's, has no `os.copy_file_range`.
     """
     read_at, write_at = ctypes.byref(ctypes.c_int64(offset)), ctypes.byref(ctypes.c_int64(offset))
-    size = ctypes.c_size_t(length)
+    size = ctypes.c_size_t(min(length, _MAX_COPY_BYTES))
     return _checked(_libc.copy_file_range(source, read_at, destination, write_at, size, 0))
 
 

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from mockdriver.deprecated import forward_names
 from mockdriver.message_text import single_quoted
+from mockdriver.mounts.file_descriptors import O_PATH
 from mockdriver.request_errors import InvalidField, PathInTheWay
 
 forward_names(globals())
@@ -24,7 +25,7 @@ NAME_BYTES = 255
 """The maximum length of a path component on Linux."""
 
 # With O_PATH, search permission on a directory is enough. Other platforms also need read access.
-_WALK = getattr(os, "O_PATH", os.O_RDONLY) | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_WALK = O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class PathEntry(NamedTuple):
