@@ -13,7 +13,7 @@ FULL = "RESOURCE_EXHAUSTED"
     [
         ("spec", FULL, FULL),
         ("aws", "ABORTED", "INTERNAL"),
-        ("gcp", FULL, FULL),
+        ("gcp", "UNAVAILABLE", FULL),
         ("azure", "INTERNAL", "INTERNAL"),
         ("alibaba", "INTERNAL", "INTERNAL"),
     ],

@@ -212,3 +212,6 @@ error_codes:
   SlotsExhausted: INVALID_ARGUMENT
   DiskTypeLimitExceeded: INVALID_ARGUMENT
   Throttled: RESOURCE_EXHAUSTED
+rpc_error_codes:
+  # insertConstructedDisk, in the same file, reports every failed insert operation as UNAVAILABLE.
+  CreateVolume: {QuotaExceeded: UNAVAILABLE}
