@@ -81,7 +81,7 @@ def attach(
         except DiskTypeLimitExceeded:
             if not is_declared:
                 raise
-        _check_slots(store, instance, disk)
+        _check_slots(store, instance, disk, is_declared=is_declared)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
 
 
@@ -257,10 +257,15 @@ def check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
         raise DiskTypeLimitExceeded(instance.id, disk.type, limit)
 
 
-def _check_slots(store: Store, instance: Instance, disk: Disk) -> None:
+def _check_slots(store: Store, instance: Instance, disk: Disk, *, is_declared: bool) -> None:
     type_ = store.type_of(instance)
     if type_.slots is None or (disk.boot and not type_.boot_disk_uses_slot):
         return
     used_slots = store.slot_users(instance)
-    if used_slots >= type_.slots:
+    # An instance can start one disk over its limit, because its network interface is added last.
+    # The types of --attach-limit allow that too, although they have no slot for that interface.
+    has_spare_slot = is_declared and not (
+        type_.first_interface_uses_slot or type_.boot_disk_uses_slot
+    )
+    if used_slots >= type_.slots + has_spare_slot:
         raise SlotsExhausted(instance.id, type_.slots, used_slots)

@@ -57,7 +57,7 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.flags import ATTACH_LIMIT_TYPE, limited_type
 from mockdriver.scenario.joining import plan_from_template
-from mockdriver.scenario.locations import listed_disks, zone_for
+from mockdriver.scenario.locations import listed_disks, zone_for, zone_in_id
 from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.resource_warnings import zone_in_id_notices
@@ -264,7 +264,8 @@ class CloudService:
         fields = scenario_fields(request.instance_type, "name")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
-        declared = limited_type(declared, self._state.loaded.flags.attach_limit)
+        if "slots" not in fields:  # An explicit null asks for no limit.
+            declared = limited_type(declared, self._state.loaded.flags.attach_limit)
         provider_name = self._state.cloud.settings.provider
         model = provider(provider_name).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
@@ -492,9 +493,13 @@ class CloudService:
         disk = record(Disk, model, zone=zone)
         if not request.no_replica_zones:
             disk = cloud.inspect(lambda store: with_replicas(store, disk))
+        adds_zone = zone not in (model.zone, zone_in_id(model.id), *cloud.zones())
         self._operator.add_disk(disk, check_room=not request.force)
         with cloud.core as store:
             messages = list(surprising_defaults(model, store))
+            if adds_zone and not store.instances:
+                text = f"the disk is in {quoted(zone)} by default, which adds that zone"
+                messages.append(Message("zone", text, NOTICE))
         return _with_messages(self._checked(disk), messages)
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:

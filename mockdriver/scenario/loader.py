@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 
@@ -109,7 +110,9 @@ def _located_if_valid(model: CloudModel, report: Report) -> CloudModel:
             return bool(_build_checked(cloud, Report(report.text, report.file, report.document)))
         return False
 
-    candidate = located(model)
+    # Up to 0.6.0, an export omitted the default zone even beside a disk whose ID names another.
+    is_earlier_export = re.search(r"# Exported by mockdriver 0\.[0-6]\.", report.text)
+    candidate = located(model, instances_follow_disks=not is_earlier_export)
     return candidate if candidate is model or is_valid(candidate) or not is_valid(model) else model
 
 

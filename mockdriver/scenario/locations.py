@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from mockdriver.cloud.store import Store
 from mockdriver.scenario.cloud_model import CloudModel, NewInstance
+from mockdriver.scenario.plans import default_zone_of
 from mockdriver.scenario.provider_model import provider
 
 
@@ -55,21 +56,28 @@ def listed_disks(instance: NewInstance) -> list[str]:
     return ids
 
 
-def located(cloud: CloudModel) -> CloudModel:
+def located(cloud: CloudModel, *, instances_follow_disks: bool = True) -> CloudModel:
     """Fill in the zones that IDs name, and the region that zones name, unless they are set."""
-    profile, result = provider(cloud.provider), _with_zones_of_ids(cloud)
+    profile, result = provider(cloud.provider), _with_zones_of_ids(cloud, instances_follow_disks)
     zones = [zone for zone in dict.fromkeys(_named_zones(result)) if profile.region_of(zone)]
     regions = [profile.region_of(zone) for zone in zones]
     update = {}
     if zones and "region" not in cloud.model_fields_set and profile.cloud.region not in regions:
         update["region"] = regions[0]
     is_only_in_ids = len(zones) == 1 and not any(_named_zones(cloud))
-    if (update or is_only_in_ids) and not (cloud.zones or cloud.default_zone):
+    # If no listed node is in the region's first zone, a template without zones joins pasted ones.
+    template_follows = (
+        cloud.instance_template is not None
+        and not cloud.instance_template.zones
+        and any(zone_in_id(item.id or "") and not item.zone for item in cloud.instances)
+        and zones[:1] == [default_zone_of(result.model_copy(update={"instance_template": None}))]
+    )
+    if (update or is_only_in_ids or template_follows) and not (cloud.zones or cloud.default_zone):
         update["default_zone"] = zones[0]  # Resources without a zone stay next to the pasted one.
     return result.model_copy(update=update) if update or result != cloud else cloud
 
 
-def _with_zones_of_ids(cloud: CloudModel) -> CloudModel:
+def _with_zones_of_ids(cloud: CloudModel, instances_follow_disks: bool) -> CloudModel:
     """Put resources in the zones of their IDs, but never apart from what is attached to them."""
     known = set(_named_zones(cloud))
     is_fixed = bool(cloud.zones) and cloud.zones_are_fixed is not False
@@ -88,7 +96,8 @@ def _with_zones_of_ids(cloud: CloudModel) -> CloudModel:
 
     instances = list(cloud.instances)
     for index, item in enumerate(instances):
-        if not (item.zone or item.zones) and (zone := zone_of(item.id or "", disks_of[index])):
+        followed = disks_of[index] if instances_follow_disks else ()
+        if not (item.zone or item.zones) and (zone := zone_of(item.id or "", followed)):
             instances[index] = item.model_copy(update={"zone": zone})
     disks = list(cloud.disks)
     for index, disk in enumerate(disks):

@@ -66,7 +66,7 @@ def plan_cloud(model: CloudModel) -> CloudPlan:
     ):
         if count > limit:
             raise InvalidInput((), f"the cloud has {count} {noun}; the limit is {limit}")
-    profile, default_zone = provider(model.provider), _default_zone(model)
+    profile, default_zone = provider(model.provider), default_zone_of(model)
     model = profile.complete(model, default_zone)
     return CloudPlan(model, list(_plan_instances(model, default_zone)), default_zone)
 
@@ -108,7 +108,7 @@ def plan_instance(
     )
 
 
-def _default_zone(cloud: CloudModel) -> str:
+def default_zone_of(cloud: CloudModel) -> str:
     """Return the zone of the resources that name none.
 
     Unless the file chooses it, this is the region's first zone or, if every node is in another

@@ -21,6 +21,8 @@ from tests.settings.probes import (
 
 IN_C = "projects/p/zones/us-central1-c/instances/n"
 DISK_IN_A, DISK_IN_C = (f"projects/p/zones/us-central1-{zone}/disks/d" for zone in "ac")
+PASTED = f"provider: gcp, instances: [{{id: {IN_C}}}, {{id: projects/p/zones/us-central1-b/i/m}}]"
+JOINING = ", instance_template: {auto_join: a}, disks: [v]"
 IN_1B = "provider: aws, instances: {id: a, zone: us-east-1b}"
 LIMITED = (
     "default_disk_type: ssd, disk_types: {ssd: {}}, "
@@ -64,6 +66,20 @@ def hyperdisks(name):
         ),
         (f"provider: gcp, zones: [z], instances: {{id: {IN_C}}}", label("zone", IN_C), "z"),
         ("provider: gcp", after("AddInstance", label("zone", IN_C), id=IN_C), "us-central1-c"),
+        (PASTED + JOINING, publish(node=IN_C), "OK"),
+        (PASTED + JOINING, publish(), "OK"),
+        (
+            PASTED + ", instance_template: {zones: us-central1-a}, disks: [v]",
+            labels(volume()),
+            ["us-central1-a"],
+        ),
+        (PASTED.replace("1-b", "1-a") + JOINING, label("zone"), "us-central1-a"),
+        ("provider: aws, instances: {zone: us-east-1b}" + JOINING, label("zone"), "us-east-1a"),
+        (
+            "disks: {id: d, zone: z1}",
+            after("AddDisk", after("AddInstance", publish(), id="a"), id="v"),
+            "OK",
+        ),
         (IN_1B + ", disks: [v]", publish(), "OK"),
         (IN_1B + ", disks: [v], region: us-east-1", publish(), "OK"),
         (IN_1B + ", disks: [v], default_zone: us-east-1a", labels(volume()), ["us-east-1a"]),
@@ -157,6 +173,38 @@ def test_typo_causes_no_error_about_the_zone_of_another_instance():
     assert [error.path for error in raised.value.errors] == ["cloud.instances[1].type"]
 
 
+@pytest.mark.parametrize(("release", "zone"), [("0.6.0", "a"), ("0.7.0", "c"), ("0.10.0", "c")])
+def test_instance_in_an_export_keeps_the_zone_that_its_release_gave_it(release, zone):
+    server = SmallServer(
+        f"# Exported by mockdriver {release} from unnamed.\n"
+        "cloud: {provider: gcp, zones: [us-central1-a, us-central1-c], "
+        f"instances: {{id: a, published: {DISK_IN_C}}}}}"
+    )
+    assert observe(label("zone"), server) == f"us-central1-{zone}"
+
+
+@pytest.mark.parametrize(
+    ("cloud", "probe"),
+    [
+        ("instances: {id: a, published: 4}", publish()),
+        ("instances: {id: a, published: 3}", publish()),
+        ("instances: {id: a, attached: 3}, attachments: [{instance: a, disk: d}]", publish()),
+        ("instance_template: {auto_join: a, attached: 4}", publish()),
+        ("instances: []", after("AddInstance", publish(), id="a", published=list("wxyz"))),
+    ],
+)
+def test_node_can_start_at_the_attach_limit_or_one_volume_over(cloud, probe):
+    assert observe(probe, SmallServer(f"cloud: {{{cloud}, disks: [v]}}", flags=Flags(3))) == FULL
+
+
+def test_disk_that_adds_the_default_zone_gets_a_notice():
+    server = SmallServer("cloud: {disks: {id: d, zone: z1}}")
+    assert not server.call("Cloud.AddDisk", id="a", zone="z2").notices
+    [notice] = server.call("Cloud.AddDisk", id="b").notices
+    assert notice.endswith('"region-1a" by default, which adds that zone')
+    assert not server.call("Cloud.AddDisk", id="c").notices
+
+
 def test_attach_limit_is_the_number_of_free_slots():
     store = loads("cloud: {provider: aws, instances: {id: a}}", flags=Flags(3)).start.store
     instance = store.instances["a"]
@@ -216,6 +264,7 @@ def test_notice_for_a_type_assumes_no_boot_disk_without_a_provider():
     [
         ("AddInstance", {"id": "b", "type": "m5.large"}, 26),
         ("AddInstance", {"id": "b", "network_interface_count": 2}, 2),
+        ("AddInstanceType", {"instance_type": {"name": "t", "no_slots": True}}, "any number of"),
         ("ChangeInstance", {"id": "a", "type": ""}, "any number of"),
         ("ChangeInstanceType", {"name": "attach-limit", "gpus": 1}, 2),
     ],
