@@ -26,6 +26,10 @@ _MAX_LIST_CHARACTERS = 400
 _SYNONYMS = {"nodes": "instances", "volumes": "disks"} | dict.fromkeys(
     ("eni", "enis", "nic", "nics"), "network_interfaces"
 )
+_ATTACH_REQUIRED = (
+    "attachRequired is a field of the CSIDriver object. If it is false, set "
+    "driver.attach_on_stage: true, as in docs/deploy.md#deploy-without-attach-calls"
+)
 
 Path = tuple[str | int, ...]
 """A location in the input: mapping keys and zero-based list indexes."""
@@ -47,6 +51,8 @@ class UnknownName:
     """Advice for a name that resembles no known one."""
 
     def __str__(self) -> str:
+        if re.fullmatch("attach[-_]?required", self.name, re.IGNORECASE):
+            return f"{self.text}; {_ATTACH_REQUIRED}"
         synonym = _SYNONYMS.get(self.name.lower())
         suggestion = synonym if synonym in self.known else nearest(self.name, self.known)
         if suggestion is not None:

@@ -36,6 +36,8 @@ def scenario_error(keys):
         ("capabilities: {}", '"capabilities" belongs under "driver"'),
         ("cloud: {instances: [{enis: 2}]}", 'did you mean "network_interfaces"?'),
         ("cloud: {instance_template: {ENIs: 2}}", 'did you mean "network_interfaces"?'),
+        ("driver: {attachRequired: false}", "set driver.attach_on_stage: true, as in docs/deploy"),
+        ("attach_required: false", "set driver.attach_on_stage"),
         ("cloud: {nodes: []}", 'did you mean "instances"?'),
         ("cloud: {volumes: []}", 'did you mean "disks"?'),
     ],
