@@ -48,6 +48,9 @@ PAUSES = {
 _MAX_CTL_INTERPRETERS = 3
 """A page with more `mockdriver ctl` commands than this runs them through `preloaded_ctl.py`."""
 
+_NEVER_PRELOADED = ("README.md", "docs/quickstart.md")
+"""A newcomer's first commands run exactly as they do for a user."""
+
 
 @dataclass(frozen=True)
 class Command:
@@ -153,7 +156,7 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
             assert not server, "a page that starts its own servers cannot also use server="
             socket = str(directory / "default.sock")
         ctl_commands = sum(command.text.count("mockdriver ctl") for command in commands)
-        if ctl_commands > _MAX_CTL_INTERPRETERS:
+        if ctl_commands > _MAX_CTL_INTERPRETERS and commands[0].document not in _NEVER_PRELOADED:
             before += "\npreload_ctl"
         return _run(commands, directory, socket, before)
 
