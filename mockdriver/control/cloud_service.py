@@ -39,7 +39,7 @@ from mockdriver.control.updates import (
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.region_info import RegionInfo
-from mockdriver.message_text import single_quoted
+from mockdriver.message_text import quoted, single_quoted
 from mockdriver.request_errors import DriverError
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot
