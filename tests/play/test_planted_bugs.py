@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import pytest
@@ -47,6 +48,25 @@ def register_from_node_info(node: Any, controller: Any, records: Any, call: Any,
         accessible_topology=dict(info.accessible_topology.segments),
     )
     return registration.Lookup(result, view)
+
+
+def list_volumes_afterwards(*, also_before: bool) -> Plant:
+    """Plant a CO bug: list the records, instead of tracking their changes during the lookup."""
+
+    @contextmanager
+    def recording(records: VolumeRecords, node_id: str) -> Iterator[set[str]]:
+        managed = set(records.on_node(node_id) if also_before else ())
+        yield managed
+        managed.update(records.on_node(node_id))
+
+    return patch_attribute(VolumeRecords, "recording", recording)
+
+
+def remember_only_successes(
+    *arguments: Any, published: bool, remember: Any = VolumeRecords.remember
+) -> None:
+    if published:
+        remember(*arguments, published=True)
 
 
 def without_region(keys: TopologyKeys, zone: str, region: str) -> csi_pb2.Topology:
@@ -116,9 +136,32 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         patch_attribute(TopologyKeys, "zones_to_try", lambda *_: []),
         {"three-zones"},
     ),
+    "faults never trigger": (
+        patch_attribute(FaultEngine, "choose", do_nothing),
+        {
+            "race-attach-during-lookup",
+            "attach-fails-twice",
+            "node-info-unavailable-at-registration",
+        },
+    ),
+    "an after fault triggers before the operation": (
+        patch_attribute(FaultModel, "acts_after", False),
+        {"race-attach-during-lookup", "attach-fails-twice"},
+    ),
+    "the node advertises no capabilities": (
+        patch_attribute(NodeService, "NodeGetCapabilities", lambda *_: no_capabilities()),
+        {"kep-6011-example", "misleading-node-reply", "resource-exhausted"},
+    ),
+    "detach does nothing": (
+        patch_attribute(CloudCore, "detach", do_nothing),
+        {"kep-6011-example", "resource-exhausted", "network-interface-added"},
+    ),
+}
+
+CO_BUGS: dict[str, tuple[Plant, set[str]]] = {
     "the CO uses the limit from NodeGetInfo": (
         patch_attribute(registration, "register", register_from_node_info),
-        {"misleading-node-reply", "kep-6011-example"},
+        {"misleading-node-reply", "kep-6011-example", "no-credentials-on-nodes"},
     ),
     "the CO subtracts its own volumes": (
         patch_attribute(
@@ -144,25 +187,25 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         patch_attribute(VolumeRecords, "_record", do_nothing),
         {"race-attach-during-lookup"},
     ),
-    "faults never trigger": (
-        patch_attribute(FaultEngine, "choose", do_nothing),
-        {
-            "race-attach-during-lookup",
-            "attach-fails-twice",
-            "node-info-unavailable-at-registration",
-        },
+    "the CO lists its volumes after a lookup": (
+        list_volumes_afterwards(also_before=False),
+        {"race-attach-during-lookup", "unpublish-began-before-the-lookup"},
     ),
-    "an after fault triggers before the operation": (
-        patch_attribute(FaultModel, "acts_after", False),
-        {"race-attach-during-lookup", "attach-fails-twice"},
+    "the CO lists its volumes before and after a lookup": (
+        list_volumes_afterwards(also_before=True),
+        {"race-attach-during-lookup"},
     ),
-    "the node advertises no capabilities": (
-        patch_attribute(NodeService, "NodeGetCapabilities", lambda *_: no_capabilities()),
-        {"kep-6011-example", "misleading-node-reply", "resource-exhausted"},
+    "the CO records a volume only after a successful publish": (
+        patch_attribute(VolumeRecords, "remember", remember_only_successes),
+        {"attach-fails-twice"},
     ),
-    "detach does nothing": (
-        patch_attribute(CloudCore, "detach", do_nothing),
-        {"kep-6011-example", "resource-exhausted", "network-interface-added"},
+    "the CO does not retry a registration": (
+        patch_attribute(registration, "MAX_RETRIES", 0),
+        {"node-info-unavailable-at-registration"},
+    ),
+    "the CO subtracts one boot disk instead of the listed disks": (
+        patch_attribute(registration, "effective_limit", lambda limit, *_: limit - 1),
+        {"boot-disk-outside-budget", "no-published-volumes", "full-node"},
     ),
 }
 
@@ -181,3 +224,11 @@ def test_stories_detect_a_planted_bug(bug: str, monkeypatch: pytest.MonkeyPatch)
     assert failing_stories(detected_by) == detected_by, (
         f"some stories did not detect the bug: {bug}"
     )
+
+
+@pytest.mark.parametrize("bug", CO_BUGS)
+def test_stories_detect_a_faulty_co(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    plant, detected_by = CO_BUGS[bug]
+    plant(monkeypatch)
+
+    assert failing_stories(detected_by) == detected_by
