@@ -148,10 +148,16 @@ def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
     target = f"dns:///{endpoint}" if isinstance(endpoint, TcpAddress) else str(endpoint)
     lines = ["csi-sanity needs an empty node, and two of its specs predate KEP-6011."]
     if plan.control is not None and not plan.node_sockets:
-        load = _ctl(plan.control, f"load {EMPTY_NODES}")
-        lines += ["Replace all state, and run the other specs:", load]
+        node_id = "i-worker-1" if plan.follow or plan.node_id is None else plan.node_id
+        lines += [
+            "Replace all state, give the node a limit, and run the other specs:",
+            _ctl(plan.control, f"load {EMPTY_NODES}"),
+            _ctl(plan.control, "call AddInstanceType sanity slots=3"),
+            _ctl(plan.control, f"call ChangeInstance id={shlex.quote(node_id)} type=sanity"),
+        ]
     else:
-        lines += [f"Start the server with --scenario {EMPTY_NODES}, and run the other specs:"]
+        options = f"--scenario {EMPTY_NODES} --attach-limit 3"
+        lines += [f"Start the server with {options}, and run the other specs:"]
     return [*lines, f"  csi-sanity --csi.endpoint {shlex.quote(target)} {_SANITY_FLAGS}"]
 
 

@@ -29,6 +29,13 @@ def run_grpcurl_lines(server: ServerHandle, grpcurl: Path) -> list[dict[str, Any
     ]
 
 
+def run_sanity_lines(server: ServerHandle) -> str:
+    """Run the banner's commands for csi-sanity, and return their output."""
+    lines = server.stdout().partition("run the other specs:\n")[2].splitlines()
+    path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
+    return shell(" && ".join(lines), PATH=path, TMPDIR=str(server.directory))
+
+
 def shell(line: str, **variables: str) -> str:
     """Run a command in a shell and return its output."""
     result = subprocess.run(
@@ -70,7 +77,7 @@ def test_ctl_commands_show_slots_inject_a_fault_and_follow_calls(
     grpcurl: Path, serve: Serve
 ) -> None:
     server = serve()
-    show, fail, follow, _ = ctl(server)
+    show, fail, follow, *_ = ctl(server)
 
     assert "[BNNCCCCCCCCO" in shell(show)
     shell(fail)
@@ -149,20 +156,15 @@ def test_csi_sanity_commands_pass(serve, tcp):
     with socket.create_server(("127.0.0.1", 0)) as unused:
         flags = ["--endpoint", f"tcp://127.0.0.1:{unused.getsockname()[1]}"]
     server = serve(*flags) if tcp else serve()
-    *_, load, run = server.stdout().splitlines()
-    shell(load)
-    path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
-    assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.directory))
+
+    assert "100 Passed" in run_sanity_lines(server)
 
 
 @pytest.mark.extended
 def test_csi_sanity_command_passes_with_an_attach_limit(serve):
     server = serve("--attach-limit=3", "--node=i-new")
-    *_, load, run = server.stdout().splitlines()
-    path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
-    shell(load)
 
-    assert "100 Passed" in shell(run, PATH=path, TMPDIR=str(server.directory))
+    assert "100 Passed" in run_sanity_lines(server)
 
 
 ANNOUNCED_FAILURES = {
@@ -181,4 +183,4 @@ def test_commands_work_in_each_built_in_scenario_or_say_why_not(grpcurl, serve, 
         assert ANNOUNCED_FAILURES[name] in server.stdout()
     else:
         assert run_grpcurl_lines(server, grpcurl)[-1] == {}
-    assert "loaded scenario" in shell(f"{ctl(server)[-1]} --strict")
+    assert "loaded scenario" in shell(f"{ctl(server)[3]} --strict")
