@@ -16,6 +16,7 @@ from mockdriver.state.state_file import StateFile
 from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
 from tests.driver.small_driver import Aborted, capability
+from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seed_batches
 
 SCENARIO = """\
@@ -192,6 +193,25 @@ def test_volume_that_the_co_removed_stays_only_if_it_existed_before(existed, tmp
 
     assert resources(server) == (before if existed else empty)
     assert record_count(server) == 0
+
+
+def test_disk_of_a_held_call_stays_even_if_the_released_call_ends_first(monkeypatch):
+    server = SmallServer(SCENARIO, runtime := SeededRuntime(0))
+    request = csi_pb2.CreateSnapshotRequest(name="snap", source_volume_id="x")
+
+    def test():
+        token = connect(server)
+        server.call("Cloud.AddDisk", session=token, id="x")
+        server.call("Faults.CreateFault", session=token, fault={"rpc": "*", "hold": "h"})
+        call = runtime.start(partial(server.csi, request), "CO")
+        server.call("Faults.WaitForHeld", barrier="h")
+        # The teardown takes this step right after it has released the barrier.
+        monkeypatch.setattr(server.server.state.faults, "forget_removed", lambda _: call.join())
+        close(server, token)
+
+    runtime.run(test)
+
+    assert ("disk", "x") in resources(server)
 
 
 def test_id_that_was_removed_before_the_session_is_new():

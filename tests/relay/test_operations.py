@@ -11,6 +11,7 @@ from mockdriver.mounts.targets import Amount, Target, Targets
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS
 from mockdriver.relay.relayed_call import RelayedContext
+from mockdriver.request_errors import DriverError
 from mockdriver.runtime import WallRuntime
 from mockdriver.state.ownership.agent_registry import AgentRegistry
 from mockdriver.state.ownership.data_guard import DataGuard
@@ -46,3 +47,23 @@ def test_operation_runs_on_the_agent_and_returns_its_result(name):
 
     assert getattr(remote, name)(target) == RETURN_VALUES[name]
     assert local.mock_calls == [(name, (target,), {})]
+
+
+@pytest.mark.parametrize(
+    ("results", "deletable"),
+    [([], []), ([pb.Result(error="NotUsable", value=b"{}")], ["vol"])],
+    ids=["lost", "refused"],
+)
+def test_data_is_kept_after_a_failed_publish_unless_the_agent_refused_it(results, deletable):
+    registry = AgentRegistry(runtime := WallRuntime())
+    # An agent that checks no tokens deletes whatever the controller lists.
+    guard = DataGuard(registry.ledger, None, "a", checks_tokens=False)
+    guard.claim("vol", has_data=lambda: False)
+    messages = (pb.AgentMessage(result=result) for result in results)
+    remote = RelayedContext(runtime, Mock(), messages, Mock(), guard, registry).targets
+
+    with pytest.raises(DriverError):
+        remote.publish(Target("/target", "vol"))
+    registry.remove("vol")
+
+    assert list(guard.deletions()) == deletable

@@ -123,6 +123,7 @@ def test_agent_port_on_a_non_loopback_address_requires_authentication(host):
     [
         ("--agent-token-file missing", "cannot read missing"),
         ("--agent-token-file /dev/null", "must contain 1 to 4,096"),
+        ("--agent-token-file missing --agent-service-account a/b", "it conflicts with"),
         ("--agent-service-account name", "NAMESPACE/NAME"),
         ("--agent-tls-cert /dev/null", "--agent-tls-key"),
         ("--agent-tls-cert /dev/null --agent-tls-key /dev/null", "must be a PEM certificate"),

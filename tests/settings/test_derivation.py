@@ -85,6 +85,11 @@ def hyperdisks(name):
         (IN_1B + ", disks: [v], default_zone: us-east-1a", labels(volume()), ["us-east-1a"]),
         (IN_1B, after("AddDisk", publish(), id="v"), "OK"),
         ("instances: {zone: z1}", after("AddInstance", label("zone"), id="a"), "z1"),
+        (
+            "instances: {id: 'n{n}', count: 2, count_from: 5, zones: [x, w, z]}",
+            label("zone", "n5"),
+            "x",
+        ),
         ("instances: [{zone: z1}, {id: a}]", label("zone"), "region-1a"),
         ("instances: [{id: a, zone: z1}, {}], disks: [v]", publish(), "OK"),
         (
