@@ -52,11 +52,16 @@ def resolve(store: Store, name: str | None) -> Resolved:
     )
 
 
-def definition_warnings(store: Store, name: str, declared: InstanceTypeModel) -> Iterator[Message]:
-    """Yield the ways in which a definition misses the real type."""
+def definition_warnings(
+    store: Store, name: str, declared: InstanceTypeModel, *, is_for_later: bool = True
+) -> Iterator[Message]:
+    """Yield the ways in which a definition misses the real type.
+
+    `is_for_later` says that the type is meant for instances that do not exist yet.
+    """
     profile, key = provider(store.region.provider), "network_interfaces_share_slots"
     if text := lost_limit_warning(store.region.provider, name, declared):
-        yield Message("", text, NOTICE)
+        yield Message("", text, WARNING)
     elif key not in declared.model_fields_set:
         real, defined = profile.instance_type(name), profile.instance_type(name, declared)
         if defined.network_interfaces_share_slots and not real.network_interfaces_share_slots:
@@ -70,8 +75,9 @@ def definition_warnings(store: Store, name: str, declared: InstanceTypeModel) ->
         and not store.type_users(name)
         and (usual := usual_spelling(store, name))
     ):
-        # If instances use only the other spelling, the definition has no effect on them.
-        severity = WARNING if store.type_users(usual) else NOTICE
+        # Instances that name this type in another letter case ignore the definition.
+        is_ignored = name.lower() == usual.lower() and store.type_users(usual)
+        severity = WARNING if is_ignored and not is_for_later else NOTICE
         yield Message("", f"this defines a new type, and does not change {quoted(usual)}", severity)
 
 
@@ -83,7 +89,7 @@ def lower_disk_limits(type_: InstanceType) -> Iterator[Message]:
 
 
 def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:
-    """Return a notice if a definition without `slots` removes a real type's limit, or else ""."""
+    """Return a warning if a definition without `slots` removes a real type's limit, or else ""."""
     profile = provider(provider_name)
     if "slots" in declared.model_fields_set or name in profile.cloud.instance_types:
         return ""

@@ -170,7 +170,13 @@ def _resources(
     yield ("instance_template",), check.of(cloud.instance_template)
     for name, declared in cloud.instance_types.items():
         yield ("instance_types", name), check.of(store.instance_types[name])
-        yield ("instance_types", name), instance_types.definition_warnings(store, name, declared)
+        messages = instance_types.definition_warnings(
+            store,
+            name,
+            declared,
+            is_for_later=name == getattr(cloud.instance_template, "type", None),
+        )
+        yield ("instance_types", name), messages
     for name in cloud.disk_types:
         yield ("disk_types", name), check.of(store.disk_types[name])
     for index, group in groupby(plan.instances, key=lambda item: item.source):

@@ -22,22 +22,22 @@ def test_azure_sizes_that_differ_from_their_family(name, slots):
     ("provider", "name"),
     [("aws", "m5.xlarge"), ("aws", "m7i.xlarge"), ("aws", "m5d.xlarge"), ("gcp", "n4-highmem-2")],
 )
-def test_the_notice_about_a_lost_limit_shows_the_keys_that_restore_it(provider, name):
-    (notice,) = loads(scenario(provider, f"{name}: {{topology: {{pool: a}}}}")).notices
-    keys = notice.text.split("`")[1]
+def test_the_warning_about_a_lost_limit_shows_the_keys_that_restore_it(provider, name):
+    (warning,) = loads(scenario(provider, f"{name}: {{topology: {{pool: a}}}}")).warnings
+    keys = warning.text.split("`")[1]
 
     repaired = SmallServer(scenario(provider, f"{name}: {{{keys}}}"))
-    assert repaired.loaded.notices == ()
+    assert repaired.loaded.warnings == ()
     real = SmallServer(scenario(provider)).call("Cloud.GetInstanceType", name=name)
     assert repaired.call("Cloud.GetInstanceType", name=name) == real
 
 
 @pytest.mark.parametrize("entry", ["m5.large: {}", "m5.xlarge: {slots: null}", "own: {}"])
-def test_other_entries_get_no_notice(entry):
-    assert loads(scenario("aws", entry)).notices == ()
+def test_other_entries_get_no_warning(entry):
+    assert loads(scenario("aws", entry)).warnings == ()
 
 
-def test_the_control_api_returns_a_notice_about_a_lost_limit():
+def test_the_control_api_returns_a_warning_about_a_lost_limit():
     server = SmallServer(scenario("aws"))
     added = server.call("Cloud.AddInstanceType", instance_type={"name": "m5.xlarge"})
-    assert "add `slots: 28`" in added.notices[0]
+    assert "add `slots: 28`" in added.warnings[0]

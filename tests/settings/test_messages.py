@@ -20,6 +20,8 @@ ZONE_KEY = "topology.mock.csi.example.com/zone"
 FIRST = {"rpc": "Probe", "code": "INTERNAL", "calls": "1"}
 SECOND = FIRST | {"calls": "2"}
 ONE_SSD = {"cloud.instance_types.t.disk_types": {"ssd": 1}, "cloud.disks.0.type": "ssd"}
+LOWERCASE_TYPE = {"cloud.provider": "azure", "cloud.instances.0.type": "standard_e48s_v3"}
+OVERRIDE = {"cloud.instance_types.Standard_E48s_v3": {"slots": 1}}
 NO_TOPOLOGY = {"driver.capabilities.plugin.VOLUME_ACCESSIBILITY_CONSTRAINTS": False}
 
 
@@ -58,16 +60,7 @@ def messages_of(settings):
         ({"cloud.disks.0.replica_zones": ["z1"]}, "the disk is zonal"),
         ({"cloud.instance_types.t": {"gpus": 1}}, "gpus: has no effect without slots"),
         ({"cloud.disks.0.boot": True, "cloud.disks.0.max_attachments": 2}, "on a boot disk"),
-        (
-            {
-                "cloud": {
-                    "provider": "azure",
-                    "instance_types": {"Standard_D2s_v3": {"slots": 1}},
-                    "instances": {"type": "standard_d2s_v3"},
-                }
-            },
-            'does not change "standard_d2s_v3"',
-        ),
+        (LOWERCASE_TYPE | OVERRIDE, 'does not change "standard_e48s_v3"'),
         ({"cloud.instance_types.t.first_interface_uses_slot": False}, "without network_interfaces"),
         (FAULT | {"faults.0.seed": 1}, "seed: has no effect"),
         (FAULT | {"faults.0.node_id": ""}, "node_id: is blank"),
@@ -85,7 +78,16 @@ def test_unused_setting_warns(settings, text):
         (AWS | {"cloud.region": "us-east-1", "cloud.disks.0.zone": "eu-west-2a"}, "not in the"),
         ({"cloud.instances.0.published": "p/zones/z2/disks/d"}, 'names the zone "z2"'),
         ({"cloud.provider": "azure", "cloud.instances.0.zone": "usgovvirginia-1"}, "cloud.region"),
-        (AWS | {"cloud.instance_types.m5-large": {"slots": 3}}, 'does not change "m5.large"'),
+        (
+            AWS
+            | {"cloud.instances.0.type": "m5.large", "cloud.instance_types.m5-large": {"slots": 3}},
+            'does not change "m5.large"',
+        ),
+        (AWS | {"cloud.instance_types.U": {}, "cloud.instance_types.u": {}}, 'does not change "u"'),
+        (
+            LOWERCASE_TYPE | OVERRIDE | {"cloud.instance_template.type": "Standard_E48s_v3"},
+            "does not change",
+        ),
         (AWS | {"cloud.disk_types.GP3": {"capacity_gib": 0}}, 'does not change "gp3"'),
         (ONE_SSD | {"cloud.instances.0.attached": ["v", "w"]}, "but its limit is 1"),
         (
@@ -167,6 +169,13 @@ def test_flag_overrides_a_capability_without_a_warning(settings, is_on):
         ),
         (BUCKET, "SetQuota", {"api": "attach", "delay": "1s"}, "notices", "removed burst"),
         (AWS, "AddInstanceType", {"name": "m7i.xlarge", "slots": 8}, "notices", "share_slots"),
+        (
+            LOWERCASE_TYPE,
+            "AddInstanceType",
+            {"name": "Standard_E48s_v3", "slots": 1},
+            "notices",
+            "does not change",
+        ),
         ({"cloud.default_zone": "z3"}, "AddDisk", {"id": "x"}, "notices", "there is no instance"),
         ({}, "Attach", {"instance": "a", "disk": "p/zones/z2/d"}, "notices", 'is in "z1"'),
         ({"cloud.provider": "azure"}, "AddDiskType", {"name": "Premium_ZRS"}, "notices", "had 3"),
