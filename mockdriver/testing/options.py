@@ -153,7 +153,9 @@ def _validated(name: str, value: object) -> object:
     if name in _SWITCHES:
         return _switch(name, value)
     if name == "capabilities" and isinstance(value, Mapping):
-        return {f"{key}": _switch(key, item) for key, item in value.items() if item is not None}
+        # A key can be a member of an Enum.
+        switches = {f"{getattr(key, 'value', key)}": item for key, item in value.items()}
+        return {key: _switch(key, item) for key, item in switches.items() if item is not None}
     if name == "serve_options" and value == "":
         return []
     if name in ("nodes", "serve_options") and isinstance(value, Iterable):
@@ -166,8 +168,9 @@ def _validated(name: str, value: object) -> object:
     except ValidationError as error:
         problem = error.errors()[0]["msg"]
     if name in _PASS_THROUGH:  # The server gets a string, so a Path or a UUID works too.
-        with suppress(ValidationError):
-            return _adapter(name).validate_python(str(value))
+        for text in (str(value), str(value).lower()):  # A keyword can have any letter case.
+            with suppress(ValidationError):
+                return _adapter(name).validate_python(text)
     raise TypeError(f"invalid option {name}={value!r}: {problem}")
 
 
@@ -175,7 +178,7 @@ def _switch(name: str, value: object) -> object:
     """Convert a word such as "off" to a boolean. Any other value counts by its truth."""
     if not (value and isinstance(value, str)):
         # Of the false values, only False itself exempts a driver from --mockdriver-strict.
-        return value if name == "strict" and value == "" else bool(value)
+        return "" if name == "strict" and not value and value != 0 else bool(value)
     with suppress(ValueError):
         return _adapter("strict").validate_python(value)
     WarningReporter().notify([f"{name}={value!r} is not a boolean, so it counts as true"])

@@ -1,5 +1,6 @@
 """Values whose right result is to change little or nothing, which table.py cannot show."""
 
+from enum import Enum
 from pathlib import Path
 
 import pytest
@@ -76,6 +77,7 @@ def test_invalid_fixture_option_is_named(name, value):
     ("name", "value", "expected"),
     [
         ("strict", "", ""),
+        ("strict", [], ""),
         ("dashboard", "", False),
         ("own_control_socket", "separate", True),
         (
@@ -84,7 +86,10 @@ def test_invalid_fixture_option_is_named(name, value):
             {"ONLINE": False, "GET_CAPACITY": True},
         ),
         ("serve_options", "", []),
-        ("node", Path("i-1"), "i-1"),
+        ("node", Path("I-1"), "I-1"),
+        ("node_info_reply", "FULL", "full"),
+        ("node_mounts", "None", "none"),
+        ("capabilities", {Enum("Name", {"ON": "ONLINE"}).ON: True}, {"ONLINE": True}),
     ],
 )
 def test_fixture_option_accepts_loosely_typed_values(name, value, expected):
