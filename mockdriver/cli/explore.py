@@ -460,14 +460,14 @@ def _inputs(options: _Options) -> Files:
 @contextmanager
 def _driver(options: _Options) -> Iterator[ExploredDriver]:
     if options.endpoint:
-        with ControlClient(options.endpoint) as control:
+        with ControlClient(options.endpoint, strict=False) as control:
             yield ExploredDriver(control)
         return
     scenario = [options.scenario] if options.scenario else []
     with (
         testing.start(*scenario, serve_options=options.serve_option, strict=False) as driver,
         removed_if_killed(driver.socket.parent),
-        ControlClient(driver.control_endpoint) as control,
+        ControlClient(driver.control_endpoint, strict=False) as control,
     ):
         yield ExploredDriver(control, driver.socket.parent)
 

@@ -78,7 +78,9 @@ class FixtureRunner(Runner):
             self._wait_for_request(requests, process, timeout)
             assert requests.pending is not None
             request, connection = requests.pending
-            control = self._latest_run.enter_context(ControlClient(server.start(request)))
+            control = self._latest_run.enter_context(
+                ControlClient(server.start(request), strict=False)
+            )
             self._driver = ExploredDriver(control, server.socket.parent)
             self._watch_driver()
             if injection is None:

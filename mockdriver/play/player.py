@@ -56,7 +56,7 @@ def play(
     because later steps may explain the failure. With `strict`, each warning is also a mismatch.
     Raises ControlError if the target is unreachable or cannot load the scenario.
     """
-    file_warnings = _by_step(loaded.warnings)
+    file_warnings, file_notices = _by_step(loaded.warnings), _by_step(loaded.notices)
     with StorySession(target or PrivateTarget(loaded), loaded.file) as session:
         session.faults.watch_scenario(loaded)
         session.reported_nodes.update(
@@ -66,6 +66,7 @@ def play(
         )
         for index, step in enumerate(loaded.story):
             outcome, cloud_calls, problems = _play_step(session, step)
+            outcome = _without_notices(outcome, file_notices.get(index, []))
             warnings = file_warnings.get(index, [])
             if outcome.warnings or not outcome.problem:  # A wait that times out has no response.
                 warnings = [item for item in warnings if not isinstance(item.text, FilterWarning)]
@@ -78,6 +79,12 @@ def play(
             yield StepResult(
                 loaded.file, step, outcome, cloud_calls, tuple(problems), tuple(warnings)
             )
+
+
+def _without_notices(outcome: Outcome, reported: Iterable[Diagnostic]) -> Outcome:
+    texts = tuple(str(notice.text) for notice in reported)
+    notices = tuple(text for text in outcome.notices if not text.endswith(texts))
+    return replace(outcome, notices=notices)
 
 
 def _by_step(warnings: Iterable[Diagnostic]) -> dict[int, list[Diagnostic]]:

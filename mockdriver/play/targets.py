@@ -10,7 +10,8 @@ from urllib.parse import quote
 
 from google.protobuf.message import Message
 
-from mockdriver.client import ControlClient, ControlError
+from mockdriver.client import ControlError, control_rpcs
+from mockdriver.client.rpc import Connection
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import (
     Address,
@@ -60,20 +61,21 @@ class _Target:
     def __init__(self, runtime: Runtime, endpoint: str | Path, *, is_fresh: bool) -> None:
         self.runtime = runtime
         self.is_fresh = is_fresh
-        self._client = ControlClient(endpoint, deadline_seconds=_DEADLINE_SECONDS)
+        # A ControlClient would print or raise the warnings that belong in a step's result.
+        self._connection = Connection(endpoint, _DEADLINE_SECONDS, ControlError)
+        self._services = {kind.__name__: kind(self._connection) for kind in control_rpcs.SERVICES}
 
     def control(self, verb: str, request: Message | None = None, **fields: Any) -> Any:
         """Call the control API RPC for a story verb. Raises ControlError."""
         method = RPCS[verb]
-        service = getattr(self._client, method.containing_service.name.lower())
-        rpc = getattr(service, method.name)
+        rpc = getattr(self._services[method.containing_service.name], method.name)
         return rpc(**fields) if request is None else rpc(request)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._client.close()
+        self._connection.channel.close()
 
 
 class _SocketDirectory:
@@ -166,7 +168,7 @@ class RemoteTarget(_Target):
                 self.control("load_scenario", yaml=self._loaded.text)
             self._server = self.control("get_server")
         except ControlError:
-            self._client.close()
+            self._connection.channel.close()
             raise
         return self
 

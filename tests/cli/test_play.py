@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import os
 import re
 import signal
@@ -369,3 +370,23 @@ def test_config_map_mount_plays_each_file_once(directory: Path) -> None:
     code, out, err = play("--strict", "mount")
 
     assert (code, out[-1], err) == (0, "8 steps passed, 0 failed", [])
+
+
+def test_strict_variable_fails_only_the_step_and_each_message_appears_once(
+    directory: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("MOCKDRIVER_STRICT", "1")
+    monkeypatch.setattr(logging.getLogger("mockdriver.client.warnings"), "handlers", [])
+    (directory / "types.yaml").write_text(
+        "cloud: {provider: aws}\n"
+        "story:\n"
+        "  - add_instance_type: {instance_type: {name: gpu, gpus: 1}}\n"
+        "  - add_instance: {id: i-1, type: z9z.large}\n"
+        "  - add_instance_type: {instance_type: {name: m5-large, slots: 3}}\n"
+    )
+
+    code, out, err = play("types.yaml")
+
+    assert (code, out[-1]) == (1, "2 steps passed, 1 failed")
+    for text in ("has no effect without slots", "no aws rule covers", "does not change"):
+        assert sum(text in line for line in err) == 1, err

@@ -1,6 +1,7 @@
 """`ctl chaos` injects reproducible random faults, and removes everything that it added."""
 
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -19,8 +20,9 @@ pytestmark = pytest.mark.slow
 @contextmanager
 def chaos(driver, options):
     command = [sys.executable, "-m", "mockdriver", "ctl", "chaos", "--endpoint", driver.endpoint]
+    variables = os.environ | {"MOCKDRIVER_STRICT": "n"}  # ctl accepts this, but a client would not.
     with subprocess.Popen(
-        [*command, "-o", "json", *options.split()], stdout=subprocess.PIPE
+        [*command, "-o", "json", *options.split()], stdout=subprocess.PIPE, env=variables
     ) as process:
         try:
             assert json.loads(process.stdout.readline())["event"] == "started"

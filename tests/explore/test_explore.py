@@ -204,6 +204,15 @@ def test_exploration_that_cannot_start_exits_with_2(run_explore, options, comman
     assert error in result.stderr
 
 
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_own_client_ignores_the_strict_variable(run_explore, mockdriver, monkeypatch, is_shared):
+    endpoint = f"--endpoint {mockdriver.endpoint}" if is_shared else ""
+    with monkeypatch.context() as patch:
+        patch.setenv("MOCKDRIVER_STRICT", "n")  # The command accepts this, but a client would not.
+
+        assert run_explore(f"{endpoint} --max-runs=0").exit_code == 0
+
+
 def test_explore_preserves_a_shared_drivers_volumes_faults_and_violations(run_explore, mockdriver):
     mockdriver.csi.controller.CreateVolume(name="earlier", volume_capabilities=[CAPABILITY])
     mockdriver.csi.controller.ControllerUnpublishVolume(volume_id="vol-manual")

@@ -73,7 +73,8 @@ def explore(tmp_path, monkeypatch):
     return run
 
 
-def test_test_keeps_its_own_scenario_options_and_faults(explore):
+def test_test_keeps_its_own_scenario_options_and_faults(explore, monkeypatch):
+    monkeypatch.setenv("MOCKDRIVER_STRICT", "n")  # explore accepts this, but its client would not.
     tests = """
     SCENARIO = {
         "scenario": "own",

@@ -67,7 +67,7 @@ def chaos(session: Session, args: Args, seed: int, **options: Any) -> None:
 
     if args:
         raise click.UsageError("expected no arguments")
-    with interrupt_on_signals(), ControlClient(session.endpoint) as control:
+    with interrupt_on_signals(), ControlClient(session.endpoint, strict=False) as control:
         Chaos(control, seed, partial(_print, output_format())).run(
             options["duration"],
             rpcs=options["rpc"] or ("*",),
