@@ -163,7 +163,7 @@ def _has_scenario_parameter(request: pytest.FixtureRequest) -> bool:
     # A user's fixture that overrides `mockdriver` gets the same parameter, and may read it.
     _, *overrides = request.node._fixtureinfo.name2fixturedefs[MARKER]
     readers = [fixture.func for fixture in overrides if "request" in fixture.argnames]
-    if readers and not any(map(_mentions_param, readers)):
+    if readers and not any(_mentions(reader, "param") for reader in readers):
         _notify(
             f"the parameter {request.param!r} does not select the scenario, because your "
             f"`{MARKER}` fixture takes `request`; call `{MARKER}.load(request.param)` there"
@@ -171,9 +171,9 @@ def _has_scenario_parameter(request: pytest.FixtureRequest) -> bool:
     return not readers
 
 
-def _mentions_param(function: Any) -> bool:
-    code = inspect.unwrap(function).__code__
-    return "param" in (*code.co_names, *code.co_consts)
+def _mentions(function: Any, name: str) -> bool:
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    return code is not None and name in (*code.co_names, *code.co_consts)
 
 
 def _notify(notice: str) -> None:
@@ -204,14 +204,9 @@ def _report_discarded_capabilities(item: pytest.Item) -> None:
         _notify(f"{notice} {', '.join(sorted(discarded))}")
 
 
-def _report_unread_markers(item: pytest.Item) -> None:
-    """Report the options in a test's markers that none of its drivers seems to have received.
-
-    This is only a notice, because any fixture or hook can read a marker.
-    """
+def _report_unread_markers(item: pytest.Function) -> None:
+    """Warn about the options in a test's markers that none of its drivers has received."""
     factories = [factory for factory in item.stash.get(_FACTORIES, []) if factory.used]
-    if not factories and _used_drivers(item):  # The user's own fixture has started the driver.
-        return
     given = {name for factory in factories for name in factory._given}
     unread = set()
     for node, marker in item.iter_markers_with_node(MARKER):
@@ -220,16 +215,40 @@ def _report_unread_markers(item: pytest.Item) -> None:
             options = dict(zip(["scenario"], marker.args, strict=False)) | dict(marker.kwargs)
             unread |= {name for name, value in options.items() if value is not None}
     if unread := unread.difference(["strict"], given):
-        _notify(
+        from mockdriver.client.warning_reporter import WarningReporter
+
+        text = (
             f"@pytest.mark.{MARKER} sets {', '.join(sorted(unread))}, but only the `mockdriver` "
             "fixture reads the marker, and this test does not use it"
         )
+        if not _may_read_marker(item):
+            WarningReporter(_marker_options(item).get("strict")).report([text])
+        elif factories or not _used_drivers(item):
+            _notify(text)
+
+
+def _may_read_marker(item: pytest.Function) -> bool:
+    """Return whether the test, or a fixture that deals with mockdriver, takes `request`."""
+    return "request" in item._fixtureinfo.argnames or any(
+        _mentions(fixture.func, MARKER)
+        or "mockdriver_factory" in fixture.argnames
+        or any(item.funcargs.get(name) is driver for driver in _used_drivers(item))
+        for name, fixtures in item._fixtureinfo.name2fixturedefs.items()
+        for fixture in fixtures
+        if "request" in fixture.argnames
+    )
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    yield
-    if MARKER not in getattr(item, "fixturenames", ()):
+    collector = item.config.stash[_COLLECTOR]
+    collector.is_in_test = True
+    try:
+        yield
+    finally:
+        collector.is_in_test = False
+    item.stash[_ENDED_EARLY] = False  # A subtest or an earlier attempt may have set it.
+    if isinstance(item, pytest.Function) and MARKER not in item.fixturenames:
         _report_unread_markers(item)
 
 
@@ -244,9 +263,12 @@ class _WarningCollector(logging.Handler):
         test for the warning. It is False for a notice, and for a client with `strict=False`."""
         self.lines: dict[Path, int] = {}
         """The line of each file that was running at the first warning that can fail the test."""
+        self.is_in_test = False
+        """Whether a test function is running, so that a report is about one of its subtests."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        can_fail = self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
+        text, can_fail = record.getMessage(), not getattr(record, "opted_out", False)
+        self.pending[text] = can_fail or self.pending.get(text, False)
         if can_fail and not self.lines:
             self.lines = {Path(frame.f_code.co_filename): line for frame, line in walk_stack(None)}
 
@@ -257,9 +279,13 @@ _REPORT_ATTRIBUTE = "mockdriver_warnings"
 _MAX_WARNINGS_PER_REPORT = 20
 
 
-def _add_warnings(item: pytest.Item, report: pytest.TestReport) -> None:
+def _add_warnings(
+    item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport
+) -> None:
     """Move the pending warnings to a report, and fail it in strict mode."""
     collector = item.config.stash[_COLLECTOR]
+    if report.skipped and collector.is_in_test:  # The enclosing test can still fail.
+        return
     warnings, collector.pending = collector.pending, {}
     line, collector.lines = collector.lines.get(item.path), {}
     if not warnings:
@@ -272,7 +298,9 @@ def _add_warnings(item: pytest.Item, report: pytest.TestReport) -> None:
     if report.passed and any(warnings.values()) and _is_strict(item):
         report.outcome = "failed"
         heading = f"{_location(item, line)}: mockdriver warnings are errors in strict mode:"
-        report.longrepr = "\n  ".join([heading, *lines])
+        report.longrepr = text = "\n  ".join([heading, *lines])
+        # The flaky plugin discards a failed report that has no exception.
+        call.excinfo = pytest.CallInfo.from_call(lambda: pytest.fail(text), call.when).excinfo
 
 
 def _is_strict(item: pytest.Item) -> bool:
@@ -312,7 +340,7 @@ def pytest_runtest_makereport(
     if call.excinfo and is_from_fixture and report.failed:
         lines = [f"E   {line}" for line in call.excinfo.exconly().splitlines()]
         report.longrepr = "\n".join([f"{_location(item)}: in {item.name}", *lines])
-    _add_warnings(item, report)
+    _add_warnings(item, call, report)
     if not report.passed:
         item.stash[_ENDED_EARLY] = True
     if report.failed and (drivers := _used_drivers(item)):
@@ -348,7 +376,9 @@ def _hide_own_frames(error: BaseException) -> bool:
     for item in filter(_is_deliberate, chain):
         entry, last_of_user = item.__traceback__, None
         while entry and not _module(entry).startswith(_CLIENT_MODULES):
-            if not _module(entry).startswith(_RUNNER_MODULES):
+            if _module(entry) == "_pytest.fixtures":  # Outer frames belong to other plugins.
+                last_of_user = None
+            elif not _module(entry).startswith(_RUNNER_MODULES):
                 last_of_user = entry
             entry = entry.tb_next
         if entry and last_of_user:

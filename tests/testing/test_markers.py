@@ -13,7 +13,7 @@ def run(pytester):
     return run
 
 
-def test_unread_marker_causes_only_a_notice(run):
+def test_unread_marker_fails_a_strict_test(run):
     result = run("""
         import pytest
         pytestmark = pytest.mark.mockdriver("three-zones", node="i-a", strict=True)
@@ -35,11 +35,53 @@ def test_unread_marker_causes_only_a_notice(run):
             request.getfixturevalue("mockdriver")
     """)
 
-    result.assert_outcomes(passed=5)
+    result.assert_outcomes(passed=3, failed=2)
     result.stdout.no_fnmatch_line("*with_a_scenario*")
-    result.stdout.fnmatch_lines(
-        ["*notice: *sets node, scenario, but*", "*notice: *sets seed, but*"]
-    )
+    result.stdout.fnmatch_lines(["E *sets node, scenario, but*", "E *sets seed, but*"])
+
+
+def test_marker_fails_no_test_that_may_read_it(run, mockdriver):
+    result = run(f"""
+        import pytest
+        from mockdriver.testing import connect
+
+        @pytest.fixture
+        def fixed():
+            with connect("{mockdriver.endpoint}") as driver:
+                yield driver
+
+        @pytest.fixture
+        def own(request, fixed):
+            return fixed
+
+        @pytest.fixture
+        def settings(request):
+            return request.node.get_closest_marker("mockdriver").kwargs
+
+        @pytest.fixture
+        def cluster(request, mockdriver_factory): ...
+
+        marked = pytest.mark.mockdriver(seed=1)
+
+        @marked
+        def test_request(request): ...
+
+        @marked
+        def test_own(own): ...
+
+        @marked
+        def test_settings(settings): ...
+
+        @marked
+        def test_cluster(cluster): ...
+
+        @marked
+        def test_ignored(fixed, tmp_path): ...
+    """)
+
+    result.assert_outcomes(passed=4, failed=1)
+    result.stdout.fnmatch_lines(["*test_settings: notice: *sets seed*", "FAILED *test_ignored*"])
+    result.stdout.no_fnmatch_line("*test_own*")
 
 
 def test_indirect_parameter_selects_the_scenario_unless_an_override_reads_it(run):

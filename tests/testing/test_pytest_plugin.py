@@ -369,3 +369,54 @@ def test_next_test_does_not_inherit_closed_clients(pytester: Pytester) -> None:
     """)
 
     assert_passes(pytester, 2)
+
+
+def test_every_attempt_of_a_strict_test_checks_its_faults(pytester: Pytester, mockdriver) -> None:
+    pytester.makeconftest("""
+        from _pytest.runner import runtestprotocol
+
+        def pytest_runtest_protocol(item):
+            runtestprotocol(item, log=False)  # As pytest-rerunfailures does, hide one attempt.
+
+        def pytest_exception_interact(call):  # Other plugins rerun a test only for an exception.
+            print("raised", call.excinfo.typename)
+    """)
+    pytester.makepyfile(f"""
+        def test_it(mockdriver_factory):
+            mockdriver_factory.connect("{mockdriver.endpoint}").fail("Probe", code="INTERNAL")
+    """)
+
+    output = failure_output(pytester, "--mockdriver-strict")
+
+    assert "never fired" in output
+    assert "raised Failed" in output
+
+
+def test_only_a_skip_of_the_whole_test_excuses_its_warnings(pytester: Pytester, mockdriver) -> None:
+    pytester.makepyfile(f"""
+        import pytest
+
+        @pytest.fixture
+        def driver(mockdriver_factory):
+            driver = mockdriver_factory.connect("{mockdriver.endpoint}")
+            driver.fail("Probe", code="INTERNAL")
+            return driver
+
+        def test_skipped(driver):
+            driver.calls(node_id="")
+            pytest.skip()
+
+        def test_fault(driver, subtests):
+            with subtests.test():
+                pytest.skip()
+
+        def test_warning(driver, subtests, mockdriver_factory):
+            driver.calls(node_id="")
+            mockdriver_factory.connect(driver.control_endpoint, strict=False).calls(node_id="")
+            with subtests.test():
+                pytest.skip()
+    """)
+
+    result = pytester.runpytest("--mockdriver-strict")
+
+    result.stdout.fnmatch_lines(["FAILED *test_warning*", "ERROR *test_fault*", "* 1 error in *"])
