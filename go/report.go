@@ -121,6 +121,9 @@ func (report *report) logJournal(failure string) error {
 	if err := report.server.control("Diagnostics/ChooseTimelines", request, &chosen); err != nil {
 		return err
 	}
+	if report.server.session != nil && chosen.Own == nil {
+		report.t.Log("the following timelines and calls are possibly from other tests")
+	}
 	for _, id := range chosen.Volumes {
 		report.logTimeline("volume_id", id)
 	}

@@ -39,7 +39,16 @@ func TestConnectedFailureReportsOnlyItsOwnVolume(t *testing.T) {
 	})
 
 	failed.expectFailure("never fired", "added at report_test.go:", "timeline of volume vol-own")
-	failed.expectNoOutput("vol-other")
+	failed.expectNoOutput("vol-other", "other tests")
+}
+
+func TestConnectedFailureLabelsVolumesThatItHasNotNamed(t *testing.T) {
+	server := mockdriver.Reuse(t, threeZones...)
+	record(t, func(t testing.TB) {
+		mockdriver.Connect(t, server.Endpoint)
+		server.Attach(t, "i-b", "vol-other")
+		t.Fatal("failed")
+	}).expectFailure("possibly from other tests", "timeline of volume vol-other")
 }
 
 func TestFailureReportsTheVolumeThatAnAssertionNames(t *testing.T) {

@@ -21,6 +21,7 @@ MAX_LOG_CHARACTERS = 10_000
 _DEADLINE_SECONDS = 5.0
 """Keeps a hung driver from blocking the report."""
 
+_UNCERTAIN = ", possibly from other tests,"
 _LOGGED_CALL = re.compile(r'\S+ \w+ [A-Z_]+ [\d.]+ms |{"time":"[^"]*","call":|gRPCCall: ')
 
 
@@ -37,7 +38,7 @@ def sections(driver: Driver, failure: str = "", fixtures: str = "") -> list[tupl
         # Use a separate client, because the test may have closed `driver.control`.
         try:
             with driver._new_client(_DEADLINE_SECONDS) as control:
-                report.read(control, failure)
+                report.read(control, failure, is_shared=isinstance(driver, ConnectedDriver))
         except ControlError as error:
             report.texts["calls"] = f"cannot read the journal: {error}"
     else:
@@ -56,10 +57,11 @@ class _Report:
         self._shown: set[object] = set()
         self._last_fields: dict[tuple[str, ...], str] = {}
 
-    def read(self, control: ControlClient, failure: str) -> None:
+    def read(self, control: ControlClient, failure: str, *, is_shared: bool) -> None:
         chosen = choose(control.diagnostics, failure)
         timelines = chosen_timelines(control.diagnostics, chosen, limit=MAX_TIMELINE_EVENTS)
-        self.texts["timelines"] = "\n\n".join(filter(None, map(self._timeline, timelines)))
+        label = _UNCERTAIN if is_shared and not chosen.HasField("own_calls") else ""
+        self.texts[f"timelines{label}"] = "\n\n".join(filter(None, map(self._timeline, timelines)))
         if chosen.HasField("own_calls"):
             self.texts["calls"] = self._calls(chosen.own_calls)
             if any(call.code != "OK" for call in chosen.own_calls.calls):
@@ -67,10 +69,10 @@ class _Report:
             # The cause may be a volume that the test has never named.
             errors = journal_pb2.CallFilter(code="!OK")
             failed = control.journal.ListCalls(filter=errors, limit=MAX_OTHER_CALLS)
-            self.texts["failed calls, possibly from other tests,"] = self._calls(failed)
+            self.texts[f"failed calls{_UNCERTAIN}"] = self._calls(failed)
         else:
             listed = control.journal.ListCalls(limit=MAX_CALLS)
-            self.texts["calls"] = self._calls(listed)
+            self.texts[f"calls{label}"] = self._calls(listed)
             self.ended_calls = listed.total - sum(call.code == "RUNNING" for call in listed.calls)
 
     def _timeline(self, timeline: Timeline) -> str:

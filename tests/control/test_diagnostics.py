@@ -124,6 +124,13 @@ def test_timeline_shows_an_attach_request_that_is_still_waiting(mockdriver):
     assert rpcs(mockdriver.timeline("slow")) == ["SetTransitions", "Attach", "Release"]
 
 
+def test_node_timeline_shows_the_node_rpcs_that_it_served(mockdriver):
+    mockdriver.csi.node.NodeGetInfo()
+
+    assert rpcs(mockdriver.timeline(node_id="i-1")) == ["NodeGetInfo"]
+    assert rpcs(mockdriver.timeline(node_id="i-2")) == []
+
+
 def test_node_timeline_omits_a_fault_for_another_node(mockdriver):
     mockdriver.control.faults.CreateFault(
         fault={"name": "f", "rpc": "Node*", "node_id": "i-2", "code": "INTERNAL", "optional": True}

@@ -4,6 +4,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from tests.control.small_server import SmallServer
+from tests.driver.small_driver import Aborted
 from tests.requests import create, publish
 
 NODE = "projects/p/zones/us-central1-a/instances/gke-production-default-pool-1a2b3c4d-x7k2"
@@ -85,3 +86,20 @@ def test_claim_stands_for_its_deleted_volume_until_it_has_a_new_one(server):
 
     second = claim(server, "second", "shop", "data-0")
     assert second in server.call("Diagnostics.GetTimeline", volume_id="data-0").title
+
+
+@pytest.mark.parametrize("shown", VOLUME_NAMES[:3])
+def test_pending_claim_is_found_by_its_failed_call(server, shown):
+    server.csi(csi_pb2.DeleteVolumeRequest(volume_id=claim(server, "deleted", "shop", "data-0")))
+    server.call("Faults.CreateFault", fault={"rpc": "CreateVolume", "code": "RESOURCE_EXHAUSTED"})
+    for name, pvc in (("other", "logs"), (NAME, "data-0")):
+        with pytest.raises(Aborted):
+            claim(server, name, "shop", pvc)
+
+    calls = server.call("Diagnostics.SearchCalls", volume_id=shown).calls
+    timeline = server.call("Diagnostics.GetTimeline", volume_id=shown)
+    [problem] = server.call("Diagnostics.ListProblems").problems
+
+    assert [call.sequence for call in calls] == [1, 2, 4]
+    assert (timeline.title, timeline.events[-1].call.sequence) == (f"volume {NAME}", 4)
+    assert problem.claim == "shop/data-0"

@@ -15,12 +15,13 @@ from google.protobuf.descriptor import Descriptor
 from mockdriver.cloud import Disk, DiskSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.changes import Change
+from mockdriver.control.diagnostics.shown_names import claim_in
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
 from mockdriver.journal.polling import LOOKUP_RPCS, POLLING_RPCS
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.id_fields import CLAIM_NAME, GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
+from mockdriver.validation.id_fields import GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
 
 _PATHS = {
     **ID_FIELDS,
@@ -48,13 +49,17 @@ class References(NamedTuple):
     name: str
     """The name in a CreateVolume request."""
     claim: str
-    """The claim's name in its parameters."""
+    """The claim in its parameters, as `namespace/name`."""
     created: str
     """The volume ID in a CreateVolume response."""
     sources: tuple[tuple[str, str], ...]
     """A (snapshot ID, source volume ID) pair for each snapshot or group that the call created."""
     snapshot_name: str
     """The name in a request to create a snapshot or a group."""
+
+    @property
+    def claim_name(self) -> str:
+        return self.claim.rpartition("/")[2]
 
 
 class IndexedCall(NamedTuple):
@@ -280,7 +285,7 @@ def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) ->
 
 
 def _decode(entry: Entry) -> References:
-    request = parse_message(entry.request_type, entry.request_bytes)
+    request: Any = parse_message(entry.request_type, entry.request_bytes)
     response: Any = None
     if entry.rpc.startswith("Create") and entry.code == "OK":
         response = parse_message(entry.response_type, entry.response_bytes)
@@ -300,7 +305,7 @@ def _decode(entry: Entry) -> References:
         volumes=volumes,
         snapshots=_values(request, *_SNAPSHOT_FIELDS),
         name=getattr(request, "name", "") if entry.rpc == "CreateVolume" else "",
-        claim=getattr(request, "parameters", {}).get(CLAIM_NAME, ""),
+        claim=claim_in(request.parameters) if hasattr(request, "parameters") else "",
         created="".join(_values(response, "volume.volume_id")),
         sources=tuple(sources),
         snapshot_name=getattr(request, "name", "") if "Snapshot" in entry.rpc else "",

@@ -49,6 +49,7 @@ def _group(kind: str, name: str, occurrences: list[tuple[IndexedCall, str]]) -> 
         sequence=latest.entry.sequence,
         volume_id=latest.volume,
         node_id=latest.node,
+        claim=latest.references.claim,
     )
     # A call can break one rule twice.
     failed = {call.entry.sequence: call.entry for call, _ in occurrences if call.failed}.values()

@@ -12,7 +12,8 @@ from mockdriver.control.diagnostics.timeline import Event
 from mockdriver.control.session_scope import Session
 from mockdriver.faults.pattern import Pattern
 from mockdriver.journal.entry import parse_message
-from mockdriver.validation.id_fields import NODE
+from mockdriver.journal.filters import CallFilter
+from mockdriver.validation.id_fields import NODE, selects_volume
 
 MAX_RELEVANT = 3
 """How many volumes, and how many nodes, are chosen."""
@@ -45,7 +46,7 @@ def choose_timelines(
     Those that the `failure` message names come first, then those with a violation, a warning, an
     error or a fault. If none qualifies, the most recently used are chosen.
     """
-    volumes, nodes = _rank_all(events, _named_ids(index, failure))
+    volumes, nodes = _rank_all(events, _named_ids(index, failure) | _claimed_ids(index, failure))
     suspects = _highest(volumes, _Rank.FAILED), _highest(nodes, _Rank.FAILED)
     if any(suspects):
         return suspects
@@ -54,13 +55,14 @@ def choose_timelines(
 
 def choose_own(
     events: Sequence[Event], index: CallIndex, failure: str, session: Session
-) -> tuple[list[str], list[str], list[IndexedCall]] | None:
+) -> tuple[list[str], list[str], list[IndexedCall] | None] | None:
     """Return the relevant volumes, nodes and calls of one test on a shared server.
 
-    What the test's requests or its `failure` name comes first. The volumes of the other calls that
-    its faults and queries select come next. Returns None if nothing shows which calls are its own.
+    A volume is the test's own if its requests or its `failure` identify it. Any other volume is a
+    guess, and the calls are None if one is chosen. Returns None if the test has left no clue.
     """
-    named = _named_ids(index, _NEAREST_CALLS.sub("", failure))
+    failure = _NEAREST_CALLS.sub("", failure)
+    named = _named_ids(index, failure)
     all_volumes, all_nodes = _rank_all(events, named)
     volumes = {id: rank for id, rank in all_volumes.items() if id in named}
     nodes = {id: rank for id, rank in all_nodes.items() if id in named}
@@ -76,20 +78,37 @@ def choose_own(
     filters = list(session.filters())
     if not (volumes or nodes or filters or session.fault_names):
         return None
-    calls = [
+    calls = [event for event in events if isinstance(event, IndexedCall)]
+    volumes |= {id: all_volumes[id] for item in filters if (id := _only_volume(item, calls))}
+    faulted = {call.entry for call in calls if session.fault_names.intersection(call.entry.faults)}
+    selected = [
         call
-        for call in events
-        if isinstance(call, IndexedCall)
+        for call in calls
         if not volumes.keys().isdisjoint(call.volumes)
-        or not session.fault_names.isdisjoint(call.entry.faults)
+        or call.entry in faulted
         or any(item.matches(call.entry) for item in filters)
     ]
-    more_volumes, more_nodes = _rank_all(calls, named)
+    more_volumes, more_nodes = _rank_all(selected, named)
+    likely = _claimed_ids(index, failure) | {call.volume for call in calls if call.entry in faulted}
+    guesses = {id: rank for id, rank in all_volumes.items() if id in likely}
+    chosen = _first(_highest(volumes, _Rank.USED) + _highest(guesses, _Rank.USED))
+    chosen = chosen or _highest(more_volumes, _Rank.USED)
+    own = [call for call in selected if not call.volumes or volumes.keys() & call.volumes]
     return (
-        _first(_highest(volumes, _Rank.USED) + _highest(more_volumes, _Rank.USED)),
+        chosen,
         _first(_highest(nodes, _Rank.USED) + _highest(more_nodes, _Rank.FAILED)),
-        calls,
+        own if volumes.keys() >= set(chosen) else None,
     )
+
+
+def _only_volume(call_filter: CallFilter, calls: list[IndexedCall]) -> str:
+    """Return the volume that a filter selects by ID, name or claim, or "" if it is not just one."""
+    if not any(
+        selects_volume(item.name.removeprefix("request.")) for item in call_filter.conditions
+    ):
+        return ""
+    ids = {call.volume for call in calls if call_filter.matches(call.entry)}
+    return ids.pop() if len(ids) == 1 else ""
 
 
 def _first(ids: list[str]) -> list[str]:
@@ -118,7 +137,7 @@ def _named_ids(index: CallIndex, failure: str) -> set[str]:
 
     A message can refer to a volume by its CSI name, or by the ID or CSI name of its snapshot.
     """
-    words = {word.rstrip(".") for word in _WORD_SEPARATORS.split(failure)} - {""}
+    words = _words(failure)
     ids = {id for id, name in index.names.items() if name in words}
     ids.update(id for word in words for id in index.sources.get(word, ()))
     for call in index.calls:
@@ -128,6 +147,16 @@ def _named_ids(index: CallIndex, failure: str) -> set[str]:
             if getattr(request, "name", "") in words:
                 ids.update(call.volumes)
     return words | ids
+
+
+def _claimed_ids(index: CallIndex, failure: str) -> set[str]:
+    """Return the volumes whose claim has a name in a message, such as `data` in `pvc/data`."""
+    words = _words(failure.replace("/", " "))
+    return {call.volume for call in index.calls if call.references.claim_name in words}
+
+
+def _words(message: str) -> set[str]:
+    return {word.rstrip(".") for word in _WORD_SEPARATORS.split(message)} - {""}
 
 
 def _ranks(event: Event) -> tuple[_Rank, _Rank]:

@@ -33,6 +33,7 @@ from mockdriver.control.diagnostics.shown_names import (
     Search,
     claim_of,
     full_names,
+    names_claim,
     volumes_of_claim,
 )
 from mockdriver.control.diagnostics.timeline import Event, Selection
@@ -128,11 +129,12 @@ class DiagnosticsService:
         events = Selection(index.since(after), "", "", self._type_of).events(changes)
         if session and (own := choose_own(events, index, request.failure, session)):
             volumes, nodes, calls = own
-            entries = [call.entry for call in calls]
-            listed = journal_pb2.ListCallsResponse(
-                calls=newest_calls(entries, MAX_OWN_CALLS, self._runtime), total=len(calls)
-            )
-            return pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes, own_calls=listed)
+            response = pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes)
+            if calls is not None:
+                entries = [call.entry for call in calls]
+                response.own_calls.total = len(calls)
+                response.own_calls.calls.extend(newest_calls(entries, MAX_OWN_CALLS, self._runtime))
+            return response
         shown = (item for item in events if isinstance(item, Change) or not item.is_routine_polling)
         volumes, nodes = choose_timelines(shown, index, request.failure)
         return pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes)
@@ -146,7 +148,7 @@ class DiagnosticsService:
         groups = group_problems(index.calls, tallies)
         for group in groups:
             group.volume_name = index.names.get(group.volume_id, "")
-            group.claim = claim_of(index.disks.get(group.volume_id))
+            group.claim = claim_of(index.disks.get(group.volume_id)) or group.claim
         gap = self._journal.gap(0, lambda dropped: not dropped.uneventful)
         return pb.ListProblemsResponse(problems=groups, incomplete=gap)
 
@@ -252,11 +254,11 @@ class DiagnosticsService:
         found = full_names(name, known)
         if kind == VOLUME and not found:
             # A claim that was deleted and created again stands for its current volume.
-            found = self._state.cloud.inspect(
-                lambda store: (
-                    volumes_of_claim(name, store.disks)
-                    or volumes_of_claim(name, store.removed_disks)
-                )
+            inspect = self._state.cloud.inspect
+            found = (
+                inspect(lambda store: volumes_of_claim(name, store.disks))
+                or self._pending_volumes(name)
+                or inspect(lambda store: volumes_of_claim(name, store.removed_disks))
             )
         if len(found) == 1:
             return found[0], ""
@@ -264,6 +266,14 @@ class DiagnosticsService:
             problem = f"matches {len(found)} {kind}s; use a full ID, such as {quoted(found[-1])}"
             return name, f"{kind}_id: {quoted(name)} {problem}"
         return name, f"{kind}_id: {unknown_name_error(kind, name, known)}"
+
+    def _pending_volumes(self, claim: str) -> list[str]:
+        """Return the CSI name in a claim's latest CreateVolume, unless that call has succeeded."""
+        calls = map(self._indexer.references, self._journal.entries())
+        latest = {
+            call.claim: call for call in calls if call.name and names_claim(claim, call.claim)
+        }
+        return [call.name for call in latest.values() if not call.created]
 
     def _known_names(self, kind: str, changes: list[Change]) -> Collection[str]:
         """Return every name of a volume, or of a node. This reads the whole cloud and journal."""
@@ -329,6 +339,8 @@ def _search_by_volume(index: CallIndex, search: Search) -> list[Entry]:
     found = set(filter(search.finds, set().union(*names.values())))
     found.update(id for id, name in index.names.items() if search.finds(name))
     found.update(id for id, disk in index.disks.items() if search.finds_claim(disk))
+    creations = (call for call in index.calls if call.references.claim)
+    found.update(call.volume for call in creations if search.finds_in_claim(call.references.claim))
     return [entry for entry, used in names.items() if not found.isdisjoint(used)]
 
 

@@ -7,7 +7,7 @@ last segment, and replaces the middle of a long name with an ellipsis (see stati
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from mockdriver.cloud import Disk
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, NAME_TAG, PARAMETERS_TAG, parameters_of
@@ -19,8 +19,10 @@ _CLAIM_LABEL = "PVC "
 def claim_of(disk: Disk | None) -> str:
     """Return the `namespace/name` of the PVC in a volume's parameters, or an empty string."""
     parameters = None if disk is None else parameters_of(disk)
-    if not isinstance(parameters, dict):
-        return ""
+    return claim_in(parameters) if isinstance(parameters, dict) else ""
+
+
+def claim_in(parameters: Mapping[str, object]) -> str:
     parts = (parameters.get(f"{KUBERNETES_PREFIX}pvc/{key}") for key in ("namespace", "name"))
     return "/".join(part for part in parts if part and isinstance(part, str))
 
@@ -50,8 +52,11 @@ class Search:
         return (
             PARAMETERS_TAG in disk.tags
             and self._claim_word in disk.tags[PARAMETERS_TAG].casefold()
-            and self._claim in claim_of(disk).casefold()
+            and self.finds_in_claim(claim_of(disk))
         )
+
+    def finds_in_claim(self, claim: str) -> bool:
+        return self._claim in claim.casefold()
 
 
 def full_names(shown: str, names: Iterable[str]) -> list[str]:
@@ -63,7 +68,11 @@ def full_names(shown: str, names: Iterable[str]) -> list[str]:
 
 
 def volumes_of_claim(shown: str, disks: Iterable[Disk]) -> list[str]:
-    """Return the IDs of the disks that have this claim. Its namespace is optional."""
-    ending = f"/{shown.removeprefix(_CLAIM_LABEL)}"
+    """Return the IDs of the disks that have this claim."""
     candidates = filter(Search(shown).finds_claim, disks)
-    return [disk.id for disk in candidates if f"/{claim_of(disk)}".endswith(ending)]
+    return [disk.id for disk in candidates if names_claim(shown, claim_of(disk))]
+
+
+def names_claim(shown: str, claim: str) -> bool:
+    """Return whether `shown` is this claim, with or without its namespace."""
+    return f"/{claim}".endswith(f"/{shown.removeprefix(_CLAIM_LABEL)}")

@@ -105,7 +105,7 @@ class Selection:
         """The IDs, the CSI names and the claims' names by which a fault can select the volumes."""
         ids = self._volumes or {id for call in self.calls for id in call.volumes}
         names = {self._index.names.get(id, id) for id in self._volumes}
-        return ids | names | {call.references.claim for call in self.calls} - {""}
+        return ids | names | {call.references.claim_name for call in self.calls} - {""}
 
 
 def _matches_any(pattern: str, names: Collection[str]) -> bool:
