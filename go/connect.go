@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,6 +26,8 @@ const (
 	// connectTimeout is how long Connect waits for the server, which allows for a port-forward to start.
 	connectTimeout = 5 * time.Second
 	retryPause     = 100 * time.Millisecond
+	// firstResumedMark is the lowest mark of a server that knows that it has restarted.
+	firstResumedMark = 1_000_000
 )
 
 var hostAndPort = regexp.MustCompile(`^[^/]+:\d+$`)
@@ -34,7 +37,9 @@ type session struct {
 	Name, Token string
 	Repeatable  []string // the RPCs that are safe to send twice; a 0.6.0 server names none
 
-	lost atomic.Bool // whether the last wait for the server has failed
+	runID string      // the process that opened the session
+	marks sync.Map    // the run ID of each result of Mark, by its decimal form
+	lost  atomic.Bool // whether the last wait for the server has failed
 }
 
 // Connect uses a running server, such as a deployed driver, for one test. The endpoint is the
@@ -52,6 +57,19 @@ func Connect(t testing.TB, endpoint string) *Driver {
 	} else if !strings.HasPrefix(endpoint, "tcp://") && !strings.HasPrefix(endpoint, "unix:") {
 		t.Fatalf("invalid endpoint %q; expected tcp://HOST:PORT or unix:///PATH", endpoint)
 	}
+	shared := sessionFor(t, endpoint)
+	t.Cleanup(func() {
+		if shared.hasForgotten(shared.session.runID) {
+			notify(t, []string{"the server restarted without --state, so this test's earlier faults were " +
+				"not checked, and earlier sequence numbers now belong to other calls"})
+		}
+	})
+	return shared.lend(t)
+}
+
+// sessionFor opens a session that closes when the test ends.
+func sessionFor(t testing.TB, endpoint string) *server {
+	t.Helper()
 	shared := &server{endpoint: endpoint, session: &session{}}
 	check(t, shared.connect())
 	t.Cleanup(shared.stop) // closes only the connection
@@ -62,7 +80,7 @@ func Connect(t testing.TB, endpoint string) *Driver {
 		check(t, shared.control("State/CloseSession", Fields{"token": shared.session.Token}, &cleanup))
 		notify(t, cleanup.Notices)
 	})
-	return shared.lend(t)
+	return shared
 }
 
 // ConnectStrict is like Connect, but warnings fail the test.
@@ -90,7 +108,18 @@ func (server *server) openSession() error {
 		return fmt.Errorf("the server at %s is mockdriver %s, which is too old for Connect; "+
 			"deploy an image from the same commit as this module", server.endpoint, about.Version)
 	}
+	server.session.runID = about.RunID
 	return server.control("State/OpenSession", Fields{}, server.session)
+}
+
+// hasForgotten reports whether the server has replaced that process without knowing of it.
+func (server *server) hasForgotten(runID any) bool {
+	var about Fields
+	if server.control("State/GetServer", Fields{}, &about) != nil || about["run_id"] == runID {
+		return false // The next request reports an error.
+	}
+	last, err := server.lastSequence()
+	return err == nil && last < firstResumedMark
 }
 
 func (server *server) probe(connection *grpc.ClientConn, response any) error {

@@ -1,6 +1,7 @@
 package mockdriver
 
 import (
+	"fmt"
 	"testing"
 )
 
@@ -90,6 +91,12 @@ func (current *loan) share(t testing.TB) (start reportStart, err error) {
 func (driver *Driver) sinceBegin(t testing.TB, conditions Fields) Fields {
 	t.Helper()
 	encoded := encode(t, conditions)
+	if session := driver.session(); session != nil {
+		runID, isMark := session.marks.Load(fmt.Sprint(encoded["after"]))
+		if isMark && driver.loan().server.hasForgotten(runID) {
+			delete(encoded, "after") // It precedes all calls, and the server warns about the lost ones.
+		}
+	}
 	if current := driver.loan(); current != nil && encoded["after"] == nil {
 		current.mutex.Lock()
 		defer current.mutex.Unlock()

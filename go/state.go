@@ -34,5 +34,9 @@ func (driver *Driver) LoadScenario(t testing.TB, scenario string) {
 		// The server gets only the content, so its messages cannot name the file.
 		t.Logf("loading the scenario %s", scenario)
 	}
+	unfired := driver.checkFaults(t).Warnings
 	driver.control(t, "State/LoadScenario", request)
+	// The check at the end of the test omits the faults of a replaced scenario.
+	kept := driver.checkFaults(t).Warnings
+	notify(t, slices.DeleteFunc(unfired, func(warning string) bool { return slices.Contains(kept, warning) }))
 }

@@ -64,8 +64,8 @@ func (driver *Driver) checkFaultsAtEnd(t testing.TB) {
 	t.Cleanup(func() {
 		t.Helper()
 		defer faultChecks.Delete(driver)
-		if !endedEarly(t) {
-			driver.reportUnfired(t, driver.checkFaults(), func(unfiredFault) bool { return true })
+		if !t.Failed() {
+			driver.reportUnfired(t, driver.checkFaults(t), func(unfiredFault) bool { return true })
 		}
 	})
 }
@@ -87,7 +87,7 @@ func (driver *Driver) checkOwnFaultsAtEnd(t testing.TB) {
 			// This fails if the test has removed the fault, or if the server has exited.
 			_ = driver.loan().server.control("Faults/DeleteFault", Fields{"name": name}, nil)
 		}
-		driver.reportUnfired(t, driver.checkFaults(), func(fault unfiredFault) bool {
+		driver.reportUnfired(t, driver.checkFaults(t), func(fault unfiredFault) bool {
 			return slices.Contains(names, fault.Name)
 		})
 	})
@@ -116,7 +116,7 @@ func (driver *Driver) trackFaults(t testing.TB, method, request string, response
 func (driver *Driver) endSubtest(t testing.TB, state *faultCheck) {
 	t.Helper()
 	names := state.end(t.Name())
-	driver.reportUnfired(t, driver.checkFaults(), func(fault unfiredFault) bool {
+	driver.reportUnfired(t, driver.checkFaults(t), func(fault unfiredFault) bool {
 		if !slices.Contains(names, fault.Name) {
 			return false
 		}
@@ -135,7 +135,8 @@ func (driver *Driver) reportUnfired(t testing.TB, checked checkedFaults, selects
 			fault = checked.Unfired[index]
 		}
 		if selects(fault) {
-			if _, seen := reportedFaults.LoadOrStore(faultKey{driver, fault.Number}, true); !seen {
+			// A restarted server numbers its faults from 1 again.
+			if _, seen := reportedFaults.LoadOrStore(faultKey{driver, fault.Number + " " + fault.Name}, true); !seen {
 				reportedFaults.Store(faultKey{driver, warning}, true)
 				warnings = append(warnings, warning+driver.addedAt(fault.Name))
 			}
@@ -143,6 +144,8 @@ func (driver *Driver) reportUnfired(t testing.TB, checked checkedFaults, selects
 	}
 	if !endedEarly(t) {
 		driver.warn(t, warnings...)
+	} else if !t.Failed() {
+		notify(t, warnings) // A skip cannot fail, but a fault may be from a test that has passed.
 	}
 }
 
@@ -171,30 +174,37 @@ func usersLine() string {
 func endedEarly(t testing.TB) bool { return t.Failed() || t.Skipped() }
 
 // checkFaults does not fail if the server does not respond. A fault can make it exit.
-func (driver *Driver) checkFaults() (checked checkedFaults) {
+func (driver *Driver) checkFaults(t testing.TB) (checked checkedFaults) {
+	var err error
 	switch current := driver.loan(); {
 	case current == nil:
-		_ = invoke(housekeepingTimeout, driver.Conn, &sync.Map{}, controlPackage+"Faults/CheckFaults", "{}", &checked)
+		err = invoke(housekeepingTimeout, driver.Conn, &sync.Map{}, controlPackage+"Faults/CheckFaults", "{}", &checked)
 	case current.server.explored:
 		// The fault that explore injects may never fire, or may keep the test's own from firing.
 	default:
 		if current.server.control("Faults/CheckFaults", Fields{}, &checked) != nil && current.server.session == nil {
-			checked.Warnings = driver.unfiredAtExit(filepath.Dir(current.server.logPath))
+			checked.Warnings, err = driver.unfiredAtExit(filepath.Dir(current.server.logPath))
 		}
+	}
+	if err != nil {
+		notify(t, []string{"the faults were not checked: " + err.Error()})
 	}
 	return checked
 }
 
 // unfiredAtExit returns the warnings that a server has left in its --evidence-dir, except those
 // that a test has dealt with. See mockdriver/state/evidence.py.
-func (driver *Driver) unfiredAtExit(directory string) []string {
+func (driver *Driver) unfiredAtExit(directory string) ([]string, error) {
 	var left struct{ Warnings []string }
-	text, _ := os.ReadFile(filepath.Join(directory, "faults")) // It is missing if there was no fault.
-	_ = json.Unmarshal(text, &left)
+	text, err := os.ReadFile(filepath.Join(directory, "faults"))
+	if os.IsNotExist(err) { // There was no fault.
+		return nil, nil
+	}
+	err = json.Unmarshal(text, &left)
 	return slices.DeleteFunc(left.Warnings, func(warning string) bool {
 		_, seen := reportedFaults.Load(faultKey{driver, warning})
 		return seen
-	})
+	}), err
 }
 
 func (driver *Driver) faultCheck() *faultCheck {

@@ -119,14 +119,25 @@ class Calls:
     """
 
     def __init__(
-        self, journal: Journal, filter: CallFilter, warnings: WarningReporter | None = None
+        self,
+        journal: Journal,
+        filter: CallFilter,
+        warnings: WarningReporter | None = None,
+        is_mark_lost: Callable[[], bool] = lambda: False,
     ) -> None:
         """Create the query. Raises TypeError if the filter has an unknown field."""
         self._journal = journal
         self._conditions = filter
-        self._filter = filter_message(filter)
+        self._message = filter_message(filter)
+        self._is_mark_lost = is_mark_lost
         self._warnings = warnings or WarningReporter()
         self._warnings.report(blank_warnings(filter))
+
+    @property
+    def _filter(self) -> journal_pb2.CallFilter:
+        if self._is_mark_lost():
+            self._message.after = 0
+        return self._message
 
     @property
     def count(self) -> int:
@@ -202,7 +213,7 @@ class Calls:
         self._warnings.report([self._problem(reason)])
         # Comparisons remain valid for a query that has no filter or selects calls in flight. Such a
         # query is about the journal's current contents, so dropped calls do not matter.
-        if self._filter.code == "RUNNING" or not self._filter.ListFields():
+        if self._message.code == "RUNNING" or not self._message.ListFields():
             return ""
         return self._problem(reason)
 

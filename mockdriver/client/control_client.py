@@ -15,7 +15,7 @@ from mockdriver.client.control_rpcs import CallConditions
 from mockdriver.client.encoding import Duration, duration
 from mockdriver.client.errors import CallsNotAsExpected, ControlError
 from mockdriver.client.faults import Faults
-from mockdriver.client.marks import Numbering, current_number
+from mockdriver.client.marks import FIRST_RESUMED_MARK, Numbering, current_number
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.client.timeline import Timeline, missing_events
@@ -177,9 +177,10 @@ class ControlClient:
         Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
+        is_mark_lost = partial(self._is_lost, filter.get("after", 0))
         if "after" in filter:
             filter["after"] = current_number(filter["after"], self.warnings)
-        return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings)
+        return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings, is_mark_lost)
 
     def timeline(
         self,
@@ -196,7 +197,7 @@ class ControlClient:
         `mark()`. `limit` defaults to the newest 1,000 events. `polling` includes periodic calls
         such as NodeGetVolumeStats, which are hidden by default. Warns if events may be missing.
         """
-        after = current_number(after, self.warnings)
+        after = 0 if self._is_lost(after) else current_number(after, self.warnings)
         response = self.diagnostics.GetTimeline(
             volume_id=volume_id, node_id=node_id, after=after, limit=limit, polling=polling
         )
@@ -220,7 +221,22 @@ class ControlClient:
 
     def mark(self) -> int:
         """Return the newest call's sequence number, to pass as `after` later."""
-        return self._numbering.mark(self.journal.CountCalls().last_sequence)
+        run_id = self.state.GetServer().run_id
+        return self._numbering.mark(self.journal.CountCalls().last_sequence, run_id)
+
+    def _is_lost(self, mark: int) -> bool:
+        """Return whether a mark precedes all calls of the server, whatever its number."""
+        run_id = getattr(mark, "run_id", "")
+        if is_lost := bool(run_id) and self._has_forgotten(run_id):
+            self.warnings.notify(["after: the mark is from before a restart without --state"])
+        return is_lost
+
+    def _has_forgotten(self, run_id: str) -> bool:
+        """Return whether the server has replaced that process without knowing of it."""
+        return (
+            self.state.GetServer().run_id != run_id
+            and self.journal.CountCalls().last_sequence < FIRST_RESUMED_MARK
+        )
 
     def expect_no_leaks(
         self, *, after: int = 0, timeout_seconds: float = 0, ignore: Sequence[LeakKind] = ()
@@ -231,7 +247,7 @@ class ControlClient:
         `timeout_seconds` is how long to wait for the CO to clean up, and `ignore` lists the kinds
         of resource to tolerate.
         """
-        after = current_number(after, self.warnings)
+        after = 0 if self._is_lost(after) else current_number(after, self.warnings)
         result = self.journal.ExpectNoLeaks(
             after=after, timeout=duration(timeout_seconds), ignore=_as_list(ignore)
         )

@@ -1,4 +1,4 @@
-"""Keeps a mark valid in a later test, although a reused server numbers calls from 1 again."""
+"""Interprets a mark after a reused or restarted server has numbered calls from 1 again."""
 
 from __future__ import annotations
 
@@ -8,19 +8,24 @@ from mockdriver.client.warning_reporter import WarningReporter
 
 _BEFORE_FIRST_CALL = -1
 
+FIRST_RESUMED_MARK = 1_000_000
+"""The lowest mark of a server that knows that it has restarted. See `journal.RESTART_STRIDE`."""
+
 
 @dataclass
 class Numbering:
     earlier_calls: int = 0
     """The number of calls that a server had in earlier tests."""
 
-    def mark(self, sequence: int) -> int:
+    def mark(self, sequence: int, run_id: str) -> int:
         mark = _Mark(sequence)
+        mark.run_id = run_id
         mark.numbering, mark.position = self, self.earlier_calls + max(sequence, 0)
         return mark
 
 
 class _Mark(int):
+    run_id: str
     numbering: Numbering
     position: int
     """The number of calls before the mark, in all tests."""

@@ -44,6 +44,7 @@ class Session:
 
     def _open(self) -> str:
         server = _retry(self._state.GetServer, CONNECT_SECONDS)
+        self.run_id = server.run_id
         try:
             return self._state.OpenSession().token
         except ControlError as error:

@@ -14,6 +14,11 @@ from mockdriver.testing.driver import Driver
 from mockdriver.testing.options import ScenarioSource
 from mockdriver.testing.process import ServerProcess
 
+_RESTART_NOTICE = (
+    "the server restarted without --state, so this test's earlier faults were not checked, and "
+    "earlier sequence numbers now belong to other calls"
+)
+
 
 def connect(
     endpoint: str | Path, *, strict: bool | None = None, reconnect_seconds: float = 60
@@ -89,6 +94,8 @@ class ConnectedDriver(Driver, _NoProcess):
         if self._session.is_closed:
             return []
         with self._new_client() as control:
+            if control._has_forgotten(self._session.run_id):
+                control.warnings.notify([_RESTART_NOTICE])
             return list(control.faults.CheckFaults().warnings)
 
     def _start(self) -> None:

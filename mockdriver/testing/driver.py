@@ -277,8 +277,12 @@ class Driver(ServerProcess):
         with suppress(ControlError, ValueError):
             check = self.control.faults.CheckFaults.within(_FLUSH_SECONDS)
             return list(check(added_only=added_only).warnings)
-        with suppress(OSError, ValueError):  # See state/evidence.py.
+        try:  # See state/evidence.py.
             return list(json.loads((self._directory / "evidence/faults").read_bytes())["warnings"])
+        except FileNotFoundError:  # There was no fault, or the driver has already been stopped.
+            pass
+        except (OSError, ValueError) as error:
+            self.control.warnings.notify([f"the faults were not checked: {error}"])
         return []
 
     # ------------------------------------------------------------------------------- between tests
@@ -289,8 +293,11 @@ class Driver(ServerProcess):
 
     def _check_scenario(self) -> None:
         """Report the warnings about the scenario that the test starts with."""
-        with suppress(ControlError):  # `serve_options` can move the control API.
+        try:
             server = self.control.state.GetServer()
+        except ControlError as error:  # `serve_options` can move the control API.
+            self.control.warnings.notify([f"the scenario was not checked for warnings: {error}"])
+        else:
             self._report_scenario(server.scenario_notices, server.scenario_warnings)
 
     def _report_scenario(self, notices: Sequence[str], warnings: Sequence[str]) -> None:
@@ -300,7 +307,7 @@ class Driver(ServerProcess):
     def _end_test(self) -> None:
         """Clear the faults, which releases any held calls. Raises ControlError."""
         self._forget_closed_clients()
-        self._last_sequence = self.mark()
+        self._last_sequence = self.control.journal.CountCalls().last_sequence
         self.control.faults.ClearFaults()
 
     def _begin_test(self, source: ScenarioSource) -> None:
@@ -329,12 +336,15 @@ class Driver(ServerProcess):
         Raises ControlError with the validation errors if the scenario is invalid.
         """
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
+        unfired = set(self._query_unfired())
         try:
             response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
         except ControlError as error:
             error.message = source.with_path(error.message)
             raise
         self._source = source
+        # The check at the end of the test omits the faults of a replaced scenario.
+        self.control.warnings.notify(sorted(unfired.difference(self._query_unfired())))
         self._report_scenario(response.notices, response.warnings)
 
     def remove_leftovers(self) -> None:
