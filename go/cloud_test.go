@@ -78,11 +78,12 @@ func TestListsHaveEveryPage(t *testing.T) {
 func TestOverlappingConnectedTestsRestoreTheTransitions(t *testing.T) {
 	server, held := mockdriver.Reuse(t, threeZones...), mockdriver.Fields{"attach": "held"}
 	before := control(t, server, "Cloud/GetTransitions", "{}")
+	longLived := mockdriver.Connect(t, server.Endpoint)
 
 	record(t, func(last testing.TB) {
 		record(t, func(first testing.TB) {
 			mockdriver.Connect(first, server.Endpoint).SetTransitions(first, held)
-			mockdriver.Connect(last, server.Endpoint).SetTransitions(last, held)
+			longLived.SetTransitions(last, held)
 		})
 		equal(t, control(t, server, "Cloud/GetTransitions", "{}")["attach"], "held")
 	})

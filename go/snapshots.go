@@ -24,17 +24,18 @@ func (driver *Driver) Snapshots(t testing.TB) []Snapshot {
 // ends. The values are like "immediately", "held", "after 2s" and "after 3 reads".
 func (driver *Driver) SetTransitions(t testing.TB, transitions Fields) {
 	t.Helper()
-	method := "Cloud/SetTransitions"
 	if session := driver.session(); session != nil && len(session.Repeatable) > 0 {
 		// The earlier value may be another test's, so the server restores the right one in the end.
-		method = "State/OverrideTransitions"
+		// That takes a new session, because the driver's can outlast this test.
+		check(t, sessionFor(t, driver.Endpoint).control("State/OverrideTransitions", encode(t, transitions), nil))
+		return
 	}
 	earlier := driver.control(t, "Cloud/GetTransitions", Fields{})
 	maps.DeleteFunc(earlier, func(name string, _ any) bool { return transitions[name] == nil })
-	driver.control(t, method, encode(t, transitions))
+	driver.control(t, "Cloud/SetTransitions", encode(t, transitions))
 	if current := driver.loan(); current != nil {
 		// This fails if a fault has made the server exit.
-		t.Cleanup(func() { _ = current.server.control(method, earlier, nil) })
+		t.Cleanup(func() { _ = current.server.control("Cloud/SetTransitions", earlier, nil) })
 	}
 }
 
