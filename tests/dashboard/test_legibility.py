@@ -280,15 +280,21 @@ def test_twenty_calls_fit_beside_the_details_without_nested_scrollbars(open_tab,
 
 @pytest.mark.extended
 def test_long_list_of_problems_starts_folded(open_tab, dashboard, client):
-    for code in ("UNAVAILABLE", "INTERNAL", "ABORTED", "UNKNOWN"):
+    # The only RESOURCE_EXHAUSTED is not among the latest errors, and is also a violation.
+    add_fault(dashboard, rpc="ControllerPublishVolume", code="INVALID_ARGUMENT", times=1)
+    for _ in range(2):
+        call(client.controller.ControllerPublishVolume, publish("vol-1", "i-full"))
+    for code in ("ABORTED", "UNKNOWN"):
         add_fault(dashboard, code=code, times=1)
         look_up(client)
     page = open_tab(dashboard).page
-    expect(page.locator(".problem-group:visible")).to_have_count(3)
+    names = page.locator(".problem-group:visible b")
+    expect(names).to_have_text(["unchanged-retry", "UNKNOWN", "RESOURCE_EXHAUSTED"])
 
-    page.get_by_role("button", name="Show all problems").click()
+    page.get_by_role("button", name="Show all problems in full (2 more groups)").click()
 
-    expect(page.locator(".problem-group:visible")).to_have_count(4)
+    expect(names).to_have_count(5)
+    expect(page.locator("#problems-more")).to_have_text("Show less")
 
 
 def test_open_details_get_the_response_when_the_call_ends(open_tab, dashboard, client):

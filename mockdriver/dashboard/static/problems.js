@@ -8,10 +8,18 @@ import { preset } from "./preset.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 1000;
+const FOLDED_GROUPS = 3;
 const HEADINGS = { violation: "spec violation", warning: "warning", error: "error" };
 
 /** Count a failed call that has a violation or a warning only there, and not as an error too. */
 const ownCount = (group) => Number(group.count) - Number(group.with_findings);
+
+const isExhausted = (group) => group.name === "RESOURCE_EXHAUSTED";
+
+/** Choose the groups of a folded list. RESOURCE_EXHAUSTED has priority, because it shows a full node. */
+function foldedGroups(groups) {
+  return [...new Set([groups[0], ...groups.filter(isExhausted), ...groups])].slice(0, FOLDED_GROUPS);
+}
 
 /** Describe the latest call. If the journal has dropped it, the message names the first one. */
 function latestOf({ sequence, rpc, message }) {
@@ -36,10 +44,16 @@ export class Problems {
   constructor({ links, onSearch, onProblem }) {
     this.#handlers = { links, onSearch, onProblem };
     byId("problems-more").addEventListener("click", ({ currentTarget: button }) => {
-      const isExpanded = button.ariaExpanded !== "true";
-      button.ariaExpanded = String(isExpanded);
-      setText(button, isExpanded ? "Show less" : "Show all problems in full");
+      button.ariaExpanded = String(button.ariaExpanded !== "true");
+      this.#labelButton();
     });
+  }
+
+  #labelButton() {
+    const button = byId("problems-more");
+    const hidden = byId("problem-list").querySelectorAll(".extra").length;
+    const more = hidden ? ` (${counted(hidden, "more group", "more groups")})` : "";
+    setText(button, button.ariaExpanded === "true" ? "Show less" : `Show all problems in full${more}`);
   }
 
   start() {
@@ -60,7 +74,7 @@ export class Problems {
   }
 
   #show({ problems: groups, incomplete }) {
-    const problems = groups.filter(ownCount);
+    const problems = groups.filter((group) => ownCount(group) || isExhausted(group));
     const totals = Object.entries(HEADINGS).map(([kind, heading]) => {
       const ofKind = problems.filter((group) => group.kind === kind);
       return counted(ofKind.reduce((sum, group) => sum + ownCount(group), 0), heading, `${heading}s`);
@@ -69,16 +83,18 @@ export class Problems {
     const response = JSON.stringify(problems);
     if (response === this.#shownResponse) return;
     this.#shownResponse = response;
-    redraw(byId("problem-list"), ...problems.map((group) => this.#row(group)));
+    const folded = foldedGroups(problems);
+    redraw(byId("problem-list"), ...problems.map((group) => this.#row(group, !folded.includes(group))));
+    this.#labelButton();
   }
 
-  #row(group) {
+  #row(group, isExtra) {
     const { links, onSearch } = this.#handlers;
     const search = {
       only: `${group.kind}s`, text: group.name, rpc: group.kind === "error" ? group.rpc : "",
     };
     return h(
-      "li", { class: "problem-group", "data-key": JSON.stringify(search) },
+      "li", { class: isExtra ? "problem-group extra" : "problem-group", "data-key": JSON.stringify(search) },
       h(
         "div", { class: "buttons" },
         h("span", { class: "annotation", "data-kind": group.kind }, HEADINGS[group.kind]),
