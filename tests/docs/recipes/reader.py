@@ -87,7 +87,7 @@ class Reader:
             "Register|Register every node|Recreate the Node": self._register,
             "Unregister": nodes.unregister,
             "Refresh": self._refresh,
-            "Restart the CO": nodes.restart,
+            "Restart the CO, keeping its records": nodes.restart,
             r"Set the period to (\d+) seconds": lambda n: setattr(nodes, "period_seconds", int(n)),
             "Unset the period": lambda: setattr(nodes, "period_seconds", None),
             "Turn off `attachRequired`": lambda: setattr(nodes, "attach_required", False),
