@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from mockdriver.cloud import API_NAMES
+from mockdriver.driver import interrupted_calls
 from mockdriver.driver.in_flight import InFlight
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import ImpatientPeer, Peer, assert_ok, capability, request_class
@@ -213,13 +214,17 @@ def test_retries_converge_if_every_cloud_call_outlasts_the_deadline(tmp_path):
         assert retry(rpc) == "OK", rpc
 
 
-@pytest.mark.parametrize("undo", ["unpublish", "reset"])
+@pytest.mark.parametrize("undo", ["unpublish", "abandoned unpublish", "reset"])
 def test_timeout_does_not_shorten_a_later_separate_attach(tmp_path, undo):
     co = Orchestrator(tmp_path, api={"attach": {"delay": "2s"}})
     runtime = co.control_server.runtime
     assert co.send("ControllerPublishVolume", ImpatientPeer()).code == "CANCELLED"
     if undo == "reset":
         co.control("State.Reset", parts=["cloud"])
+    elif undo == "abandoned unpublish":
+        co.control("SetTransitions", detach="held")
+        assert co.send("ControllerUnpublishVolume", ImpatientPeer()).code == "CANCELLED"
+        co.control("Release")
     else:
         assert_ok(co.send("ControllerUnpublishVolume"))
     start = runtime.now()
@@ -227,3 +232,16 @@ def test_timeout_does_not_shorten_a_later_separate_attach(tmp_path, undo):
     assert_ok(co.send("ControllerPublishVolume"))
 
     assert runtime.now() - start == pytest.approx(2)
+
+
+@pytest.mark.parametrize(("volume", "seconds"), [("vol", 2), ("later", 0)])
+def test_only_the_latest_timeouts_are_remembered(tmp_path, monkeypatch, volume, seconds):
+    monkeypatch.setattr(interrupted_calls, "MAX_OBJECTS", 1)
+    co = Orchestrator(tmp_path, api={"attach": {"delay": "2s"}})
+    co.control("AddDisk", id="later")
+    for id in ("vol", "later"):
+        assert co.publish(id, peer=ImpatientPeer()).code == "CANCELLED"
+    co.control("Clock.AdvanceClock", by="2s")
+
+    assert_ok(co.publish(volume))
+    assert co.driver.journal.entries()[-1].duration_seconds == pytest.approx(seconds)

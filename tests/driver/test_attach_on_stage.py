@@ -186,3 +186,37 @@ def test_verdicts_survive_restarts_with_a_state_file(mockdriver_factory, tmp_pat
 
     driver.verify_rules()
     driver.expect_no_leaks()
+
+
+@pytest.mark.parametrize("attach_on_stage", [True, False])
+def test_node_that_neither_stages_nor_attaches_needs_no_attachment(tmp_path, attach_on_stage):
+    capabilities = {
+        "controller": {"PUBLISH_UNPUBLISH_VOLUME": False},
+        "node": {"STAGE_UNSTAGE_VOLUME": False},
+    }
+    kubelet = Kubelet(tmp_path, attach_on_stage=attach_on_stage, capabilities=capabilities)
+
+    assert kubelet.send("NodePublishVolume", "a") == "OK"
+
+
+def test_stage_succeeds_if_a_publish_overtakes_its_attach(kubelet, monkeypatch):
+    api = kubelet.control_server.cloud.api
+
+    def publish_first(*args, **kwargs):
+        monkeypatch.undo()
+        assert kubelet.publish("a").ok
+        return api.attach(*args, **kwargs)
+
+    monkeypatch.setattr(api, "attach", publish_first)
+
+    assert kubelet.send("NodeStageVolume", "a") == kubelet.send("NodeUnstageVolume", "a") == "OK"
+    assert kubelet.listed() == ["a"]
+
+
+def test_stage_is_not_judged_as_an_attach_without_the_setting(tmp_path):
+    kubelet = Kubelet(tmp_path, attach_on_stage=False)
+    kubelet.control("AddInstance", id="i-2")
+    kubelet.publish("a", "i-2")
+
+    assert kubelet.send("NodeStageVolume", "a") == "FAILED_PRECONDITION"
+    assert "second-node" not in str(kubelet.control("Journal.VerifyRules"))

@@ -146,3 +146,11 @@ def test_kubernetes_preset_tolerates_an_early_attach_only_from_a_kubelet(start):
 
     assert [co.attach("a"), co.attach("a", "i-2"), co.attach("b")] == ["OK", REFUSED, FULL]
     assert co.findings(preset="kubernetes") == ([] if co.stages else ["second-node", "over-limit"])
+
+
+def test_first_publish_of_a_declared_volume_must_agree_with_another_node(start):
+    co = start()
+    co.control("ChangeDisk", id="declared", max_attachments=2)
+    assert co.attach("declared", mode=MANY) == "OK"
+
+    assert not co.publish("declared", "i-2", readonly=True).ok

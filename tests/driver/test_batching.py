@@ -5,7 +5,10 @@ from functools import partial
 import pytest
 
 from mockdriver.cloud import Quota
+from mockdriver.cloud.api import CloudApi
+from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import in_flight
+from mockdriver.driver.cloud_client.backoff import FIRST_PAUSE_SECONDS
 from mockdriver.faults.fault_model import FaultModel
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, add_untyped_instance, assert_ok
@@ -55,6 +58,7 @@ def test_waiting_lookups_share_a_call_and_get_their_own_results(fleet, monkeypat
     records = [call for entry in driver.journal.entries() for call in entry.cloud_calls]
     assert len(records) == 41
     assert [len(call.ids) for call in records if not call.sent_by] == [1, 20]
+    assert {call.duration_seconds for call in records} == {1}
 
 
 def test_full_batches_are_sent_in_parallel(fleet):
@@ -126,8 +130,10 @@ def test_cloud_fault_affects_only_the_lookup_it_matches(fleet):
 
 def test_node_get_info_lookups_are_not_batched(fleet):
     driver = fleet(delay_seconds=1)
-    driver.run(*[partial(driver.node_info, node) for node in NODES])
-    assert driver.cloud_calls() == {"describe_instances": 20}
+    driver.region.add_instance("typed", slots=3)
+    driver.region.api.set_quota("describe_types", Quota(delay_seconds=1))
+    driver.run(*[partial(driver.node_info, "typed")] * 5)
+    assert driver.cloud_calls() == {"describe_instances": 5, "describe_types": 5}
 
 
 def test_instance_type_lookups_are_batched_too(fleet):
@@ -136,3 +142,97 @@ def test_instance_type_lookups_are_batched_too(fleet):
     driver.region.api.set_quota("describe_types", Quota(delay_seconds=1))
     assert set(driver.run_for_codes(*lookups(driver, ["typed"] * 20))) == {"OK"}
     assert driver.cloud_calls()["describe_types"] <= 2
+
+
+def test_lookups_are_not_batched_without_a_delay_or_a_rate_limit(fleet):
+    driver = fleet()
+    nodes = [driver.region.add_instance(f"typed-{number}") for number in range(10)]
+    driver.run(*lookups(driver, nodes))
+    assert driver.cloud_calls() == {"describe_instances": 10, "describe_types": 10}
+
+
+def set_quota(driver, at, **quota):
+    change = partial(driver.region.api.set_quota, "describe_instances", Quota(**quota))
+    return driver.later_without_result(at, change)
+
+
+@pytest.mark.parametrize("code", ["OK", "CANCELLED"])
+def test_lookup_does_not_inherit_the_backoff_of_an_earlier_one(fleet, code):
+    driver, peer = fleet(burst=0, per_second=0), Peer()
+    end = set_quota(driver, 2) if code == "OK" else driver.later_without_result(2, peer.hang_up)
+    codes = driver.run_for_codes(
+        *lookups(driver, ["i-1"], peer=peer),
+        end,
+        set_quota(driver, 4, burst=0, per_second=0),
+        *lookups(driver, ["i-2"], at=5),
+        set_quota(driver, 5.01),
+    )
+    assert codes == [code, "OK"]
+    assert driver.runtime.now() <= 5 + FIRST_PAUSE_SECONDS
+
+
+def test_next_lookup_takes_over_the_retries_of_a_canceled_one(fleet):
+    driver, peer = fleet(burst=0, per_second=0), Peer()
+    codes = driver.run_for_codes(
+        *lookups(driver, ["i-1"], peer=peer),
+        *lookups(driver, ["i-2"], at=0.01),
+        driver.later_without_result(0.02, peer.hang_up),
+        set_quota(driver, 0.03),
+    )
+    assert codes == ["CANCELLED", "OK"]
+
+
+@pytest.mark.parametrize(("max_ids", "code"), [(1, "OK"), (0, "INTERNAL")])
+def test_batch_is_split_if_max_ids_drops_as_it_is_sent(fleet, monkeypatch, max_ids, code):
+    describe = CloudApi.describe_instances
+
+    def lower_the_limit(api, ids, caller):
+        if len(ids) > 1:
+            api.set_quota("describe_instances", Quota(max_ids=max_ids))
+        return describe(api, ids, caller)
+
+    monkeypatch.setattr(CloudApi, "describe_instances", lower_the_limit)
+    driver = fleet(delay_seconds=1)
+    codes = driver.run_for_codes(*lookups(driver, ["i-1"]), *lookups(driver, NODES[:2], at=0.5))
+    assert codes == ["OK", code, code]
+
+
+def test_error_of_a_whole_batch_fails_all_its_lookups(fleet, monkeypatch):
+    def fail_slowly(api, ids, caller):
+        driver.pause(1)
+        raise ChangeNotKept("database or disk is full")
+
+    monkeypatch.setattr(CloudApi, "describe_instances", fail_slowly)
+    driver = fleet(delay_seconds=1)
+    codes = driver.run_for_codes(*lookups(driver, ["i-1"]), *lookups(driver, NODES[:2], at=0.5))
+    assert codes == ["UNAVAILABLE"] * 3
+
+
+def test_removed_instance_type_fails_only_its_own_lookup(fleet):
+    driver = fleet()
+    first, *others = [driver.region.add_instance(name) for name in "abc"]
+    driver.region.api.set_quota("describe_types", Quota(delay_seconds=1))
+    remove = partial(driver.operator.remove_instance_type, "type-of-b", force=True)
+    codes = driver.run_for_codes(
+        *lookups(driver, [first]),
+        *lookups(driver, others, at=0.5),
+        driver.later_without_result(0.7, remove),
+    )
+    assert codes == ["OK", "NOT_FOUND", "OK"]
+
+
+def test_lookup_notices_a_result_that_arrives_before_it_starts_to_wait(fleet, monkeypatch):
+    driver, slow, prepare = fleet(delay_seconds=1), Peer(), in_flight.RpcContext.prepare
+
+    def prepare_late(caller):
+        if caller.peer is slow:
+            driver.pause(5)
+        prepare(caller)
+
+    monkeypatch.setattr(in_flight.RpcContext, "prepare", prepare_late)
+    codes = driver.run_for_codes(
+        *lookups(driver, ["i-1"]),
+        *lookups(driver, ["i-2"], at=0.2),
+        *lookups(driver, ["i-3"], at=0.4, peer=slow),
+    )
+    assert codes == ["OK"] * 3

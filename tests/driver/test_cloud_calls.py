@@ -67,6 +67,7 @@ def test_instance_type_is_cached_until_it_changes() -> None:
     driver = driver_in(SmallRegion())
     for _ in range(3):
         assert driver.controller_info().max_volumes_per_node == 3
+        driver.region.put_type("i-1", slots=3)
     assert driver.cloud_calls() == {"describe_instances": 3, "describe_types": 1}
     driver.operator.change_type("type-of-i-1", lambda type_: replace(type_, slots=7))
     assert driver.controller_info().max_volumes_per_node == 7
@@ -101,3 +102,10 @@ def test_node_get_info_calls_the_cloud_only_with_credentials(has_credentials, ca
     driver = ScenarioDriver({"node_credentials": has_credentials}, instances=[{"id": "i-1"}])
     assert driver.node_info().node_id == "i-1"
     assert sum(meter.calls for meter in driver.driver.cloud.api.meters()) == calls
+
+
+def test_cloud_call_records_its_duration() -> None:
+    driver = driver_in(SmallRegion(quotas={"attach": Quota(delay_seconds=2)}))
+    driver.pause(5)
+    driver.publish("vol")
+    assert [call.duration_seconds for call in last_entry(driver).cloud_calls] == [2]

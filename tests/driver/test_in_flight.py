@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from mockdriver.cloud import CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
+from mockdriver.driver import in_flight
 from mockdriver.driver.in_flight import InFlight, InFlightKey
-from mockdriver.request_errors import DriverStopped, OperationPending
+from mockdriver.request_errors import DriverStopped, OperationPending, TooManyWaiting
 from mockdriver.runtime import VirtualRuntime
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver
@@ -104,3 +105,18 @@ def test_driver_stop_interrupts_work_that_continues_after_its_call_was_canceled(
     caller.cancel(CallerGone("a later reason"))
     with pytest.raises(DriverStopped):
         caller.work_until(3600)
+
+
+def test_rejections_are_logged_once_half_of_the_blocked_calls_have_ended(monkeypatch, caplog):
+    monkeypatch.setattr(in_flight, "MAX_WAITING", 4)
+    runtime = VirtualRuntime()
+    waiting, callers = in_flight.WaitingCalls(runtime), [CallContext(runtime) for _ in range(4)]
+    for caller in callers:
+        waiting.add(caller)
+    with pytest.raises(TooManyWaiting):
+        waiting.add(CallContext(runtime))
+
+    waiting.remove(callers[0])
+    assert "calls rejected" not in caplog.text
+    waiting.remove(callers[1])
+    assert "calls rejected" in caplog.text

@@ -77,3 +77,26 @@ def test_driver_lists_current_attachments_while_cloud_reads_lag_ten_seconds(seed
         assert sorted(driver.listed()) == sorted(history[-1])
         assert sorted(cloud_view(driver)) == sorted(history[-11])
         advance(driver, 1)
+
+
+def test_stale_read_does_not_lower_the_node_side_limit_after_a_publish_takes_over_a_disk():
+    driver = ScenarioDriver(instance_types={"t": {"slots": 3}}, instances={"type": "t"})
+    driver.control("Attach", instance="i-1", disk="manual")
+    driver.control("ChangeCloudSettings", read_lag="10s")
+    assert driver.node_info().max_volumes_per_node == 2
+    assert_ok(driver.publish("manual"))
+    assert driver.node_info().max_volumes_per_node == 3
+
+
+def test_boot_disk_stays_listed_after_an_unpublish():
+    driver = ScenarioDriver(read_lag="10s", instances={"boot_disk": "boot"})
+    assert_ok(driver.unpublish("boot"))
+    assert driver.listed() == ["boot"]
+
+
+def test_replaced_instance_does_not_list_the_volumes_of_its_predecessor():
+    driver = lagging()
+    assert_ok(driver.publish("v"))
+    driver.control("RemoveInstance", id="i-1")
+    driver.control("AddInstance", id="i-1")
+    assert driver.listed() == []

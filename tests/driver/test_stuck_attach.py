@@ -100,3 +100,19 @@ def test_zero_timeout_rejects_the_attach_again():
     driver.control("ChangeCloudSettings", stuck_attach_timeout="0s")
 
     assert driver.publish("b").code == "RESOURCE_EXHAUSTED"
+
+
+def test_publish_gives_up_exactly_at_the_timeout():
+    driver = with_stuck_disks()
+    driver.control("Clock.AdvanceClock", by="89.5s")
+
+    assert driver.publish("b").code == "INTERNAL"
+    assert driver.driver.journal.entries()[-1].duration_seconds == pytest.approx(0.5)
+
+
+def test_publish_never_gives_up_an_attach_that_the_administrator_holds():
+    driver = with_stuck_disks()
+    driver.control("ChangeAttachment", instance="i-1", disk="b", state="attaching")
+    driver.control("Clock.AdvanceClock", by="1h")
+
+    assert driver.publish("b", peer=ImpatientPeer()).code == "CANCELLED"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.cloud import AttachmentState, Quota, Transition
+from mockdriver.cloud import IMMEDIATELY, AttachmentState, Quota, Transition
 from mockdriver.driver import in_flight
 from tests.driver.slow_cloud import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
 from tests.driver.small_driver import Mode, Peer, assert_ok
@@ -55,11 +55,15 @@ def test_publish_adopts_and_waits_for_an_out_of_band_attach() -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("attach", [HELD, TWO_SECONDS], ids=["held", "timed"])
+@pytest.mark.parametrize(
+    ("attach", "detach"),
+    [(HELD, IMMEDIATELY), (TWO_SECONDS, IMMEDIATELY), (HELD, HELD)],
+    ids=["held", "timed", "held detach"],
+)
 def test_waiting_publish_is_aborted_if_the_volume_is_detached(
-    attach: Transition, seed: int
+    attach: Transition, detach: Transition, seed: int
 ) -> None:
-    driver = racing_driver_with_disks(seed, attach=attach)
+    driver = racing_driver_with_disks(seed, attach=attach, detach=detach)
     (result,) = driver.run(
         lambda: driver.publish("vol"),
         driver.later_without_result(1, lambda: driver.operator.detach("vol", "i-1")),
@@ -183,3 +187,14 @@ def test_all_kinds_of_blocked_calls_share_one_limit(
         "calls rejected because too many were blocked: 1",
     ]
     driver.assert_idle()
+
+
+def test_unpublish_from_every_node_locks_the_whole_volume() -> None:
+    driver = racing_driver_with_disks(detach=HELD)
+    assert_ok(driver.publish("vol"))
+    codes = driver.run_for_codes(
+        lambda: driver.unpublish("vol", ""),
+        driver.later(1, lambda: driver.publish("vol", "i-2")),
+        driver.later_without_result(2, driver.operator.release),
+    )
+    assert codes == ["OK", "ABORTED"]
