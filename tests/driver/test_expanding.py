@@ -15,11 +15,13 @@ from mockdriver.driver.capabilities import (
     MODIFY_VOLUME,
     NODE_EXPAND_VOLUME,
     ONLINE,
+    SINGLE_NODE_MULTI_WRITER,
     Capability,
 )
 from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
+from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability, size
 from tests.driver.small_node import SmallNode
 
@@ -50,6 +52,7 @@ def expand(driver: SmallDriver, requested: Any, volume: str = "vol", **fields: A
         ({"required_bytes": 7 * GIB + 1, "limit_bytes": 7 * GIB + 2}, "OUT_OF_RANGE", 7),
         (size(65_537), "OUT_OF_RANGE", 7),
         (size(9, 8), "INVALID_ARGUMENT", 7),
+        (size(5, 3), "INVALID_ARGUMENT", 7),
         (size(31), "RESOURCE_EXHAUSTED", 7),
     ],
 )
@@ -66,10 +69,18 @@ def test_expanding_a_boot_disk_or_unknown_volume_returns_not_found(volume: str) 
     assert expand(driver_with(), size(9), volume).code == "NOT_FOUND"
 
 
-def test_expand_rejects_an_unsupported_access_mode() -> None:
-    requested = capability(Mode.MULTI_NODE_MULTI_WRITER)
-    result = expand(driver_with(), size(9), volume_capability=requested)
-    assert result.code == "INVALID_ARGUMENT"
+@pytest.mark.parametrize(
+    ("volume", "mode", "code"),
+    [
+        ("vol", Mode.MULTI_NODE_MULTI_WRITER, "INVALID_ARGUMENT"),
+        ("vol", Mode.SINGLE_NODE_MULTI_WRITER, "INVALID_ARGUMENT"),
+        ("shared", Mode.MULTI_NODE_MULTI_WRITER, "OK"),
+    ],
+)
+def test_expand_rejects_an_unsupported_access_mode(volume: str, mode: Any, code: str) -> None:
+    driver = driver_with({SINGLE_NODE_MULTI_WRITER: False})
+    driver.region.add_disk("shared", max_attachments=2)
+    assert expand(driver, size(9), volume, volume_capability=capability(mode)).code == code
 
 
 @pytest.mark.parametrize("enabled", [True, False])
@@ -129,11 +140,19 @@ def test_node_expand_resizes_the_disk_only_without_controller_expansion(tmp_path
     assert node_only.driver.operator.disk("vol-1").size_gib == 5
 
 
-def test_node_expand_rejects_a_wrong_path_or_volume(tmp_path: Path) -> None:
+def test_node_expand_rejects_a_wrong_path_volume_or_range(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     assert expand_at(node, node.staging).code == "NOT_FOUND"
     assert expand_at(node.stage_and_publish(), node.target, volume="no-such").code == "NOT_FOUND"
     assert expand_at(node, node.target / "..").code == "INVALID_ARGUMENT"
+    assert expand_at(node, node.target, size(2, 1)).code == "INVALID_ARGUMENT"
+
+
+def test_node_without_credentials_cannot_resize_a_disk(tmp_path: Path) -> None:
+    settings = {"node_credentials": False, "capabilities": {"controller": {"EXPAND_VOLUME": False}}}
+    driver = ScenarioDriver(settings, instances={"published": ["vol-1"]})
+    node = SmallNode(tmp_path, driver=driver, with_volume=False).stage_and_publish()
+    assert expand_at(node, node.target, size(11)).code == "FAILED_PRECONDITION"
 
 
 # ----------------------------------------------------------------------------- mutable parameters
@@ -153,7 +172,7 @@ def has_parameters(driver: SmallDriver, volume: str = "vol", **parameters: str) 
         volume_capabilities=[capability()],
         mutable_parameters=parameters,
     )
-    return bool(assert_ok(result).HasField("confirmed"))
+    return dict(assert_ok(result).confirmed.mutable_parameters) == parameters
 
 
 def test_modify_preserves_parameters_omitted_from_the_request() -> None:

@@ -64,6 +64,46 @@ def test_fault_after_the_handler_loses_only_the_response() -> None:
     assert [item.number for item in driver.operator.attachments("i-1")] == [number]
 
 
+def test_fault_after_the_handler_replaces_its_error() -> None:
+    driver, peer = driver_with(make_fault(rpc=PUBLISH, when="after", code="INTERNAL")), Peer()
+    assert driver.publish("missing", peer=peer).code == "INTERNAL"
+    assert peer.trailing_metadata == ()
+
+
+@pytest.mark.parametrize(
+    ("when", "volume", "outcome"),
+    [("before", "vol", ""), ("after", "vol", "succeeded"), ("after", "missing", "failed")],
+)
+def test_journal_tells_what_a_canceled_call_has_done(when: str, volume: str, outcome: str) -> None:
+    driver = populate(RacingDriver(0), make_fault(rpc=PUBLISH, when=when, hold="gate"))
+    peer = Peer()
+    driver.run(
+        lambda: driver.publish(volume, peer=peer), driver.later_without_result(1, peer.hang_up)
+    )
+    _, _, result = last_entry(driver).message.partition(", after the operation ")
+    assert result.split(":")[0] == outcome
+
+
+def test_call_that_is_held_after_its_operation_is_unavailable_if_the_driver_stops() -> None:
+    driver = populate(RacingDriver(0), make_fault(rpc=PUBLISH, when="after", hold="gate"))
+    stop = driver.later_without_result(1, lambda: driver.driver.stop(CallContext(driver.runtime)))
+    assert driver.run_for_codes(lambda: driver.publish("vol"), stop) == ["UNAVAILABLE"]
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"rpc": PUBLISH, "code": "RESOURCE_EXHAUSTED"},
+        {"cloud_api": "attach", "error": "SlotsExhausted"},
+    ],
+)
+def test_co_may_retry_an_injected_lack_of_slots(fault: dict[str, str]) -> None:
+    driver = driver_with(make_fault(**fault))
+    assert [driver.publish("vol").code for _ in range(2)] == ["RESOURCE_EXHAUSTED"] * 2
+    assert not last_entry(driver).notes
+    assert not last_entry(driver).warnings
+
+
 def test_fault_after_the_handler_does_not_repeat_the_operation() -> None:
     driver = driver_with(make_fault(rpc=PUBLISH, when="after", code="UNAVAILABLE"))
     driver.publish("vol")
@@ -182,7 +222,8 @@ class Crash(BaseException):
     """Raised instead of exiting the process."""
 
 
-def test_exit_fault_journals_the_call_before_exiting() -> None:
+@pytest.mark.parametrize("code", [0, 137])
+def test_exit_fault_journals_the_call_before_exiting(code: int) -> None:
     driver = driver_with()
     ended: list[tuple[str, int]] = []
 
@@ -193,14 +234,15 @@ def test_exit_fault_journals_the_call_before_exiting() -> None:
     config, cloud = driver.driver.config, driver.region.cloud
     faults = driver.faults
     driver.driver = Driver(config, cloud, driver.runtime, driver.journal, faults, crash)
-    faults.load([make_fault(name="die", rpc=PUBLISH, when="after", exit=137)])
+    assert driver.publish("missing").code == "NOT_FOUND"
+    faults.load([make_fault(name="die", rpc=PUBLISH, when="after", exit=code)])
     with pytest.raises(Crash):
         driver.publish("vol", peer=Peer())
-    assert ended == [("die", 137)]
+    assert ended == [("die", code)]
     assert attached(driver) == ["vol"]
     entry = last_entry(driver)
     assert (entry.code, entry.faults) == ("UNAVAILABLE", ("die",))
-    assert entry.message == "fault die ends the process with exit code 137"
+    assert entry.message == f"fault die ends the process with exit code {code}"
 
 
 # ------------------------------------------------------------------------------------------ journal

@@ -58,3 +58,13 @@ def test_inline_volume_rejects_block_access_and_expansion(node):
         "NodeExpandVolume", volume_id="csi-abc", volume_path=str(node.target)
     )
     assert response.code == "INVALID_ARGUMENT"
+
+
+def test_id_of_the_kubelet_is_not_inline_with_a_staging_path(node):
+    assert node.publish(KUBELET_ID).code == "NOT_FOUND"
+
+
+def test_removed_disk_is_not_taken_for_an_inline_volume(node):
+    assert_ok(publish_inline(node.stage_and_publish(), path=node.pods / "inline"))
+    node.driver.operator.remove_disk("vol-1", force=True)
+    assert node.stats().code == "NOT_FOUND"

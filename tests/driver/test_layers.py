@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import logging
+from unittest.mock import Mock
 
 import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.driver.capabilities import ALL, CREATE_DELETE_VOLUME, LIST_SNAPSHOTS, Capability
 from mockdriver.driver.controller import ControllerService
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.rpcs import RPCS, SERVICE_CAPABILITIES
 from tests.driver.request_fields import ALL_RPCS
-from tests.driver.small_driver import SmallDriver, assert_ok
+from tests.driver.small_driver import Aborted, Peer, SmallDriver, assert_ok
+from tests.driver.small_node import SmallNode
+from tests.faults.calls import make_fault
 
 
 def small_driver() -> SmallDriver:
@@ -126,3 +130,16 @@ def test_new_driver_continues_from_the_state_in_the_cloud() -> None:
     assert second.node_info().max_volumes_per_node == 3
     assert second.unpublish(created.volume_id).ok
     assert second.delete(created.volume_id).ok
+
+
+def test_relayed_call_uses_the_files_and_the_process_of_its_agent(tmp_path) -> None:
+    node, peer = SmallNode(tmp_path), Peer()
+    node.driver.faults.create(make_fault(name="die", rpc="Node*", when="after", exit=3))
+    agent = RpcContext(node.driver.runtime, peer)
+    agent.targets, agent.end_process = Mock(), Mock()
+    request = csi_pb2.NodeUnpublishVolumeRequest(volume_id="vol-1", target_path=str(node.target))
+    handler = node.driver.driver.handlers("i-1")["Node"]["NodeUnpublishVolume"]
+    with pytest.raises(Aborted):
+        handler(request.SerializeToString(), peer, agent)
+    agent.targets.unpublish.assert_called_once()
+    agent.end_process.assert_called_once_with("die", 3)

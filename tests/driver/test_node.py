@@ -10,7 +10,8 @@ from mockdriver.driver.capabilities import NODE_INFO_FROM_CONTROLLER
 from mockdriver.driver.context import NodeInfoReply
 from mockdriver.driver.node import MISLEADING_LIMIT, MISLEADING_ZONE
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import SmallDriver, assert_ok, topology
+from tests.driver.scenario_driver import ScenarioDriver
+from tests.driver.small_driver import SmallDriver, assert_ok, capability, topology
 from tests.requests import volume_ids_in
 
 
@@ -120,3 +121,14 @@ def test_node_get_info_fails_on_a_node_without_an_instance() -> None:
     result = SmallDriver(node=None).call("NodeGetInfo")
     assert result.code == "FAILED_PRECONDITION"
     assert "no instance for this Node service" in result.message
+
+
+def test_node_is_unavailable_once_its_instance_stops(tmp_path, monkeypatch):
+    driver = ScenarioDriver(instances={"published": ["v"]})
+    # The instance stops after the driver has admitted the stage.
+    monkeypatch.setattr(
+        driver.checks, "starting", lambda *_: driver.control("StopInstance", id="i-1")
+    )
+    fields = {"staging_target_path": str(tmp_path), "volume_capability": capability()}
+    assert driver.call_with_fields("NodeStageVolume", volume_id="v", **fields).code == "UNAVAILABLE"
+    assert driver.call("NodeGetCapabilities").code == "UNAVAILABLE"

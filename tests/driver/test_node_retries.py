@@ -1,8 +1,12 @@
 """Repeated and rejected Node calls keep the mount table and the files in agreement."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.mounts.targets import Targets
+from mockdriver.request_errors import NodeUnavailable
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import SmallNode
 from tests.mounts.bound_node import capability_for
@@ -90,3 +94,32 @@ def test_node_expand_requires_a_compatible_volume_capability(node, capability, c
         volume_capability=capability,
     )
     assert response.code == code
+
+
+def test_repeated_stage_and_publish_succeed_after_a_forced_detach(node):
+    assert_ok(node.stage_and_publish().driver.unpublish("vol-1"))
+    assert [node.stage().code, node.publish().code] == ["OK", "OK"]
+
+
+def test_publish_whose_result_was_lost_keeps_its_path_until_a_retry_confirms_it(tmp_path):
+    targets = Mock(wraps=Targets())
+    targets.publish.side_effect = [NodeUnavailable("the agent is gone"), None]
+    node = SmallNode(tmp_path, targets=targets)
+    assert_ok(node.stage())
+    assert node.publish().code == "UNAVAILABLE"
+    assert node.publish(readonly=True).code == "ALREADY_EXISTS"
+    assert [node.publish().code, node.publish().code] == ["OK", "OK"]
+    assert targets.publish.call_count == 2
+
+
+def test_target_of_an_earlier_process_can_be_expanded(tmp_path):
+    targets = Mock(wraps=Targets())
+    targets.is_published.return_value = True
+    node = SmallNode(tmp_path, targets=targets)
+    response = node.driver.call_with_fields(
+        "NodeExpandVolume",
+        volume_id=node.attach_shared(),
+        volume_path=str(node.target),
+        volume_capability=capability_for("ext4", mode=Mode.MULTI_NODE_MULTI_WRITER),
+    )
+    assert response.code == "OK"

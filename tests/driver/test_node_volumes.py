@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from mockdriver.cloud import Transition
+from mockdriver.cloud import AttachmentState, Transition
 from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     NODE_SINGLE_NODE_MULTI_WRITER,
@@ -227,6 +228,12 @@ def test_single_node_single_and_multi_writer_modes_require_the_node_capability(
     for result in (
         node.stage(volume_capability=capability(mode)),
         node.publish("vol-no-such", volume_capability=capability(mode)),
+        node.driver.call_with_fields(
+            "NodeExpandVolume",
+            volume_id="vol-1",
+            volume_path="/a",
+            volume_capability=capability(mode),
+        ),
     ):
         assert result.code == "INVALID_ARGUMENT"
         assert result.message == (
@@ -255,3 +262,44 @@ def test_node_rpcs_with_mounts_disabled_return_the_usual_codes_and_touch_no_file
     assert_ok(node.unstage(path="/no-such-directory"))
     assert node.unpublish("vol-no-such", missing_target).code == "NOT_FOUND"
     assert sorted(tmp_path.rglob("*")) == before
+
+
+def test_stage_requires_a_finished_attach_and_a_mode_that_the_disk_allows(node: SmallNode) -> None:
+    assert node.stage(volume_capability=MULTI_WRITER).code == "FAILED_PRECONDITION"
+    node.driver.operator.change_attachment("vol-1", "i-1", state=AttachmentState.ATTACHING)
+    assert node.stage().code == "FAILED_PRECONDITION"
+
+
+def test_staging_path_of_a_later_call_is_validated(node: SmallNode) -> None:
+    node.stage_and_publish()
+    assert node.publish(staging="relative").code == "INVALID_ARGUMENT"
+    assert node.publish(staging="").message.startswith("staging_target_path: is required")
+    paths = {"volume_path": str(node.target), "staging_target_path": "relative"}
+    result = node.driver.call_with_fields("NodeGetVolumeStats", volume_id="vol-1", **paths)
+    assert result.code == "INVALID_ARGUMENT"
+
+
+@pytest.mark.parametrize(
+    ("mode", "attached_readonly", "writable"),
+    [
+        (Mode.SINGLE_NODE_WRITER, False, True),
+        (Mode.SINGLE_NODE_WRITER, True, False),
+        (Mode.SINGLE_NODE_READER_ONLY, False, False),
+    ],
+)
+def test_target_is_read_only_if_the_mode_or_the_attachment_is(
+    mode: AccessMode, attached_readonly: bool, writable: bool, tmp_path: Path
+) -> None:
+    targets = Mock(wraps=Targets())
+    node = SmallNode(tmp_path, targets=targets)
+    assert_ok(node.driver.publish("vol-1", mode=mode, readonly=attached_readonly))
+    node.stage_and_publish(mode=mode)
+    assert targets.publish.call_args.args[0].use.writable == writable
+
+
+def test_calls_ignore_the_target_of_another_volume(tmp_path: Path) -> None:
+    targets = Mock(wraps=Targets())
+    node = SmallNode(tmp_path, targets=targets).stage_and_publish()
+    assert node.stats(node.attach("vol-2")).code == "NOT_FOUND"
+    assert node.unpublish("vol-2").ok
+    targets.unpublish.assert_not_called()
