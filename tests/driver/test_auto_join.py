@@ -111,11 +111,19 @@ def test_volume_without_a_requirement_is_in_a_zone_of_the_template():
     assert_ok(driver.publish(assert_ok(driver.create("v")).volume.volume_id, "kwok-0"))
 
 
-def test_topology_of_the_template_is_known_before_any_node():
-    driver = autoscaled({"topology": {"pool": "db"}, "zones": ["z-b"]}, zones=["z-a", "z-b"])
+@pytest.mark.parametrize(("zones", "expected"), [(["z-b"], "z-b"), ([], "z-a")])
+def test_topology_of_the_template_is_known_before_any_node(zones, expected):
+    driver = autoscaled({"topology": {"pool": "db"}, "zones": zones}, zones=["z-a", "z-b"])
     requirement = {"requisite": [{"segments": {"pool": "db"}}]}
     volume = assert_ok(driver.create("v", accessibility_requirements=requirement)).volume
-    assert volume.accessible_topology[0].segments[ZONE_KEY] == "z-b"
+    assert volume.accessible_topology[0].segments[ZONE_KEY] == expected
+
+
+def test_topology_of_the_template_is_unknown_without_the_setting():
+    driver = ScenarioDriver(instance_template={"topology": {"pool": "db"}})
+    requirement = {"requisite": [{"segments": {"pool": "db"}}]}
+
+    assert driver.create("v", accessibility_requirements=requirement).code == "INVALID_ARGUMENT"
 
 
 def test_removed_node_stays_removed_until_it_is_added():

@@ -7,10 +7,13 @@ import pytest
 from mockdriver.driver.capabilities import (
     ALL,
     CREATE_DELETE_VOLUME,
+    EXPAND_VOLUME,
     GET_NODE_INFO,
     LIST_VOLUMES,
     LIST_VOLUMES_PUBLISHED_NODES,
+    NODE_EXPAND_VOLUME,
     NODE_INFO_FROM_CONTROLLER,
+    ONLINE,
     PUBLISH_UNPUBLISH_VOLUME,
     VOLUME_ACCESSIBILITY_CONSTRAINTS,
     Capabilities,
@@ -92,6 +95,9 @@ def test_unknown_capability_error_lists_the_valid_names(name: str) -> None:
             [],
         ),
         ([LIST_VOLUMES], []),
+        ([EXPAND_VOLUME], []),
+        ([NODE_EXPAND_VOLUME], []),
+        ([ONLINE], ["EXPAND_VOLUME requires ONLINE or OFFLINE"]),
         ([CREATE_DELETE_VOLUME], []),
         ([VOLUME_ACCESSIBILITY_CONSTRAINTS], []),
         (

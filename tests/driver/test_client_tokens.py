@@ -55,10 +55,13 @@ def test_group_snapshot_succeeds_when_cloud_calls_are_retried():
     assert resources(driver)[2] == []
 
 
-def test_falling_back_to_another_zone_creates_no_second_disk():
+def test_falling_back_to_another_zone_creates_no_second_disk(monkeypatch):
     driver = driver_with(fails_after("create_disk", error="ZoneFull"))
     driver.operator.add_zone(OTHER_ZONE)
-    assert_ok(driver.create("v", accessibility_requirements=in_zone(ZONE, OTHER_ZONE)))
+    monkeypatch.setattr(driver.driver.contents, "copy", copy := Mock())
+    clone = {"volume_content_source": {"volume": {"volume_id": "vol"}}}
+    assert_ok(driver.create("v", accessibility_requirements=in_zone(ZONE, OTHER_ZONE), **clone))
+    assert [source for made in copy.call_args_list for source in made.args[0]] == ["vol"]
     assert [disk.zone for disk in resources(driver)[0] if disk.tags] == [ZONE]
 
 

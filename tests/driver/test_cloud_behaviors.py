@@ -39,9 +39,47 @@ def test_a_clone_stays_in_the_zone_of_its_source(mapping, code):
     regional = {"replication-type": "regional-pd"}
     assert zones_of(driver, clone(driver, "regional", "abc", parameters=regional)) == ["c", "a"]
     assert clone(driver, "elsewhere", "ab").code == code
+    assert clone(driver, "any", "ab").code == "ALREADY_EXISTS"
     driver.control("ChangeCloudSettings", clones_stay_in_zone=False)
     driver = exported(driver)
     assert zones_of(driver, clone(driver, "elsewhere", "ab")) == ["a"]
+    assert zones_of(driver, clone(driver, "first", "abc")) == ["a"]
+    assert clone(driver, "preferred", "a", "preferred").code == "ALREADY_EXISTS"
+
+
+@pytest.mark.parametrize(
+    ("provider", "replicas", "requested", "parameters", "expected"),
+    [
+        ("gcp", ["b"], "bc", {}, "b"),
+        ("gcp", [], "bc", {"replication-type": "regional-pd"}, "cb"),
+        ("alibaba", [], "abc", {"zoneId": "b,c"}, "c"),
+        ("azure", [], "x", {"skuName": "Premium_ZRS"}, "cab"),
+    ],
+)
+def test_zones_of_a_clone(provider, replicas, requested, parameters, expected):
+    source = {"id": "source", "zone": "c", "replica_zones": replicas}
+    driver = ScenarioDriver(
+        provider=provider, zones=list("abc"), clones_stay_in_zone=True, disks=[source]
+    )
+    assert zones_of(driver, clone(driver, "v", requested, parameters=parameters)) == list(expected)
+
+
+def test_clone_fails_if_its_storage_class_excludes_the_zone_of_its_source():
+    driver = ScenarioDriver(
+        provider="alibaba", zones=list("ab"), clones_stay_in_zone=True, disks=["source"]
+    )
+    assert clone(driver, "v", "ab", parameters={"zoneId": "b"}).code == "RESOURCE_EXHAUSTED"
+
+
+@pytest.mark.parametrize("has_topology", [True, False])
+def test_clone_leaves_a_full_zone_only_without_topology(has_topology):
+    settings = {"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": has_topology}}}
+    driver = ScenarioDriver(
+        settings, provider="gcp", zones=list("ab"), capacity_gib=10, disks=["source"]
+    )
+    assert clone(driver, "v", "ab").ok != has_topology
+    calls = driver.driver.journal.entries()[-1].cloud_calls
+    assert [call.error for call in calls if call.error] == ["ZoneFull"]
 
 
 def test_new_instance_is_not_found_until_the_read_lag_has_passed():

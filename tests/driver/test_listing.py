@@ -245,3 +245,22 @@ def test_published_nodes_are_truncated_to_fit_the_page(
     reported = list(entries["vol-busy"].status.published_node_ids)
     assert reported == nodes[: len(reported)]
     assert len(reported) > 100
+
+
+def test_volume_that_does_not_fit_starts_the_next_page(monkeypatch: pytest.MonkeyPatch) -> None:
+    driver = small_driver(5)
+    entry_bytes = assert_ok(list_volumes(driver)).entries[0].ByteSize() + paging.FRAME_BYTES
+    monkeypatch.setattr(paging, "MAX_PAGE_BYTES", 2 * entry_bytes)
+    assert [len(page.entries) for page in pages(driver)] == [2, 2, 1]
+
+
+@pytest.mark.parametrize(("missing_bytes", "nodes"), [(0, ["i-1"]), (1, [])])
+def test_published_node_is_listed_only_if_it_fits_beside_its_volume(
+    missing_bytes: int, nodes: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    driver = small_driver(1)
+    volume_bytes = assert_ok(list_volumes(driver)).entries[0].ByteSize()
+    needed_bytes = volume_bytes + len("i-1") + 2 * paging.FRAME_BYTES
+    monkeypatch.setattr(paging, "MAX_PAGE_BYTES", needed_bytes - missing_bytes)
+    assert_ok(driver.publish("vol-1"))
+    assert assert_ok(list_volumes(driver)).entries[0].status.published_node_ids == nodes

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from csi_spec import csi_pb2
 from mockdriver.driver.new_volumes import MANY_ATTACHMENTS, read_max_attachments
+from mockdriver.driver.parameters import disk_facts, find_rejection, rejection_reason
 from mockdriver.request_errors import InvalidField
-from mockdriver.scenario.parameter_rules import ParameterRules
+from mockdriver.scenario.parameter_rules import ParameterRules, Rejection
 from tests.driver.small_driver import Mode, SmallDriver, assert_ok, capability
 
 MULTI_WRITER = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
@@ -74,3 +76,19 @@ def test_create_retry_requires_identical_parameters(
     driver = small_driver()
     assert_ok(driver.create("pvc-1", parameters=first))
     assert driver.create("pvc-1", parameters=second).code == code
+
+
+# --------------------------------------------------------------------------------------- rejections
+
+
+@pytest.mark.parametrize(("disk_type", "source"), [(None, ""), ("ssd", "volume")])
+def test_rejection_can_depend_on_the_disk_type_and_the_source(disk_type, source) -> None:
+    rejection = Rejection(when={"$disk_type": disk_type or "", "$source": source}, reason="no")
+    facts = disk_facts(disk_type, 1, None) | {"$source": source}
+    assert find_rejection([rejection], MULTI_WRITER, facts) == rejection
+
+    request = csi_pb2.CreateVolumeRequest(
+        volume_capabilities=MULTI_WRITER, volume_content_source={source: {}} if source else None
+    )
+    with pytest.deprecated_call():
+        assert rejection_reason([rejection], request, disk_type) == "no"

@@ -6,6 +6,7 @@ from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import GIB, assert_ok, in_zone, topology
 
 ZONE_KEY = "topology.mock.csi.example.com/zone"
+NO_TOPOLOGY = {"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": False}}}
 
 
 def three_zones(driver=None):
@@ -113,7 +114,7 @@ def test_extra_topology_keys_are_reported_and_accepted():
 
 
 def test_zones_are_ignored_without_the_topology_capability():
-    driver = three_zones({"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": False}}})
+    driver = three_zones(NO_TOPOLOGY)
     driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=30, zones=["c"])
     # Each 30-GiB volume fills a zone, so the three volumes end up in three different zones.
     for name in "uvw":
@@ -121,3 +122,42 @@ def test_zones_are_ignored_without_the_topology_capability():
         assert_ok(driver.publish(assert_ok(created).volume.volume_id, "b"))
     assert len(driver.listed("b")) == 3
     assert not driver.node_info("b").HasField("accessible_topology")
+
+
+def test_topology_does_not_restrict_capacity_or_replicas_without_the_capability():
+    driver = three_zones(NO_TOPOLOGY)
+    capacity = driver.call_with_fields("GetCapacity", accessible_topology=topology("a"))
+    assert assert_ok(capacity).available_capacity == 90 * GIB
+    assert_ok(create(driver, "v", "mirror", "unknown"))
+
+
+def test_requisite_zone_may_be_unknown_if_the_others_suffice():
+    assert zones_of(create(three_zones(), "v", "mirror", "unknown", "b", "c")) == "bc"
+
+
+def test_volume_reports_the_topology_of_its_disk_type():
+    driver = ScenarioDriver(disk_types={"ssd": {"topology": {"tier": "fast"}}})
+    (reported,) = assert_ok(create(driver, "v", "ssd")).volume.accessible_topology
+    assert reported.segments["tier"] == "fast"
+
+
+@pytest.mark.parametrize(
+    ("segments", "gib"),
+    [({ZONE_KEY: "a", "unknown": "1"}, 0), ({ZONE_KEY: "a", "example.com/Rack": "new"}, 30)],
+)
+def test_zone_matches_only_together_with_known_keys(segments, gib):
+    result = three_zones().call_with_fields(
+        "GetCapacity", accessible_topology={"segments": segments}
+    )
+    assert assert_ok(result).available_capacity == gib * GIB
+
+
+@pytest.mark.parametrize("cloud", [{"instances": {"zone": "b"}}, {"default_zone": "b"}])
+def test_volume_without_a_requirement_is_in_the_zone_of_the_first_instance(cloud):
+    assert zones_of(ScenarioDriver(zones=["a", "b"], **cloud).create("v")) == "b"
+
+
+def test_cloud_without_zones_has_no_capacity():
+    driver = ScenarioDriver(zones=["a"])
+    driver.control("RemoveZone", name="a")
+    assert driver.create("v").code == "RESOURCE_EXHAUSTED"

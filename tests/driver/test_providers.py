@@ -210,3 +210,36 @@ def test_provider_error_codes_can_differ_by_rpc(mapping, create, delete, attache
     assert driver.create("v").code == create
     assert driver.call_with_fields("DeleteVolume", volume_id="d").code == delete
     assert driver.publish("d").code == attached_elsewhere
+
+
+@pytest.mark.parametrize(
+    ("zones", "disk_type", "expected"),
+    [("a", "cloud_ssd", "a"), ("abcd", "cloud_regional_disk_auto", "abc")],
+)
+def test_an_alibaba_volume_reports_its_zones_unless_it_is_replicated_to_all(
+    zones, disk_type, expected
+):
+    driver = ScenarioDriver(provider="alibaba", zones=list(zones))
+    volume = assert_ok(driver.create("v", parameters={"type": disk_type})).volume
+    key = "topology.diskplugin.csi.alibabacloud.com/zone"
+    assert [item.segments for item in volume.accessible_topology] == [
+        {key: zone} for zone in expected
+    ]
+
+
+def test_an_azure_regional_volume_reports_only_the_drivers_zone_key():
+    result = ScenarioDriver(provider="azure").create("v", parameters={"skuName": "Premium_ZRS"})
+    keys = [key for item in assert_ok(result).volume.accessible_topology for key in item.segments]
+    assert keys == ["topology.disk.csi.azure.com/zone"] * 3
+
+
+def test_a_node_does_not_report_an_id_that_is_no_valid_label():
+    driver = ScenarioDriver(provider="alibaba", instances={"id": "pool/1"})
+    assert "pool/1" not in driver.controller_info("pool/1").accessible_topology.segments.values()
+
+
+def test_the_id_of_a_volume_is_known_before_and_after_its_creation():
+    driver = ScenarioDriver(provider="gcp", zones=["a", "b"], instances={"id": "i-1", "zone": "b"})
+    predicted = driver.driver.id_of_volume("v", "i-1")
+    assert assert_ok(driver.create("v")).volume.volume_id == predicted
+    assert driver.driver.id_of_volume("v", "i-1") == predicted

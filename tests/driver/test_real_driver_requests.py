@@ -49,7 +49,12 @@ def snapshot(driver, parameters):
     ("name", "parameters", "fields", "message"),
     [
         ("gcp", {}, zones(WELL_KNOWN_ZONE, "us-central1-c"), "must have the driver's zone key"),
-        ("gcp", REGIONAL, zones(GCP_ZONE, "us-central1-b"), "topologies in two zones"),
+        (
+            "gcp",
+            REGIONAL,
+            zones(GCP_ZONE, "us-central1-b"),
+            "accessibility_requirements: a regional",
+        ),
         ("gcp", {"type": "pd-ssd"}, clone_of("source"), "the disk type of its source"),
         ("gcp", {}, clone_of("regional"), "must be regional"),
         ("aws", {"iops": "3000", "iopsPerGB": "50"}, {}, "cannot be combined"),
@@ -86,12 +91,13 @@ def test_strict_driver_accepts_the_volume(name, parameters, fields):
     assert_ok(driver_of(name, STRICT).create("v", parameters=parameters, **fields))
 
 
-def test_strict_alibaba_driver_ignores_a_key_in_the_wrong_case():
+def test_only_a_strict_alibaba_driver_ignores_a_key_in_the_wrong_case():
     driver = driver_of("alibaba", STRICT)
     parameters = {"Type": "bad", "ZoneID": "nowhere", "PerformanceLevel": "PL9"}
     for _ in range(2):
         assert disk_of(driver, driver.create("v", parameters=parameters)).type == "cloud_ssd"
     assert_ok(driver.call_with_fields("GetCapacity", parameters=parameters))
+    assert driver_of("alibaba").create("v", parameters={"Type": "bad"}).code == "INVALID_ARGUMENT"
 
 
 @pytest.mark.parametrize(

@@ -110,14 +110,14 @@ def test_provider_capabilities_without_a_provider_get_a_warning():
     assert warning.text == "has no effect without cloud.provider"
 
 
-def second_target(driver, tmp_path):
+def second_target(driver, tmp_path, mode="SINGLE_NODE_WRITER"):
     """Publish a ReadWriteOnce volume to two pods, as the kubelet does, and return the last code."""
     volume = assert_ok(driver.create("v")).volume.volume_id
     assert_ok(driver.publish(volume))
     fields = {
         "volume_id": volume,
         "staging_target_path": str(tmp_path),
-        "volume_capability": capability(),
+        "volume_capability": capability(mode),
     }
     assert_ok(driver.call_with_fields("NodeStageVolume", **fields))
     assert_ok(driver.call_with_fields("NodePublishVolume", target_path=f"{tmp_path}/1", **fields))
@@ -131,6 +131,7 @@ def second_target(driver, tmp_path):
         ("gcp", True, {}, "OK"),
         ("alibaba", True, {}, "OK"),
         ("azure", True, {}, "FAILED_PRECONDITION"),
+        ("azure", True, {"SINGLE_NODE_MULTI_WRITER": False}, "FAILED_PRECONDITION"),
         ("aws", True, {"SINGLE_NODE_MULTI_WRITER": True}, "FAILED_PRECONDITION"),
         ("aws", False, {"SINGLE_NODE_MULTI_WRITER": False}, "FAILED_PRECONDITION"),
         ("generic", True, {"SINGLE_NODE_MULTI_WRITER": False}, "FAILED_PRECONDITION"),
@@ -142,3 +143,23 @@ def test_two_pods_share_a_volume_as_with_the_real_driver(tmp_path, name, is_on, 
     driver = ScenarioDriver(text=original.control("State.ExportScenario").yaml)
     assert second_target(driver, tmp_path) == code
     assert "second-target" in str(driver.control("Journal.VerifyRules").warnings)
+
+
+def test_two_pods_cannot_share_a_volume_in_another_single_node_mode(tmp_path):
+    driver = ScenarioDriver(
+        {"provider_capabilities": True}, provider="aws", instances={"id": "i-1"}
+    )
+    assert second_target(driver, tmp_path, "SINGLE_NODE_READER_ONLY") == "FAILED_PRECONDITION"
+
+
+@pytest.mark.parametrize(
+    ("setting", "fields", "field"),
+    [
+        ("reject_unknown_parameters", parameters(pd_type="pd-ssd"), "parameters"),
+        ("reject_multi_node_file_systems", READ_ONLY, "volume_capabilities"),
+    ],
+)
+def test_each_reject_setting_works_alone(setting, fields, field):
+    result = ScenarioDriver({setting: True}, provider="gcp").create("v", **fields)
+    assert result.message.startswith(f"{field}: ")
+    assert result.message.endswith(f"(driver.{setting})")

@@ -107,3 +107,12 @@ def test_duplicate_disk_and_storage_health_conditions_are_merged():
     disk = Disk(id="v", zone=ZONE, health={"Slow": "DEGRADED"})
     [entry] = health.of_volume(disk, {"Slow": "STORAGE_DEGRADED: link"}).health_statuses
     assert (entry.reason, entry.message) == ("Slow", "link")
+    disk = Disk(id="v", zone=ZONE, health={"Slow": "DEGRADED: worn"})
+    [entry] = health.of_volume(disk, {"Slow": "STORAGE_DEGRADED: link"}).health_statuses
+    assert entry.message == "worn"
+
+
+def test_deleting_a_removed_disk_succeeds_although_it_is_mounted(tmp_path):
+    node = SmallNode(tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: False}).stage_and_publish()
+    node.driver.operator.remove_disk("vol-1", force=True)
+    assert_ok(node.driver.delete("vol-1"))

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import assert_ok
+from tests.driver.small_driver import GIB, assert_ok
 
 KEY = "topology.kubernetes.io/zone"
 
@@ -86,7 +86,14 @@ def test_a_failed_request_adds_no_zone():
 
 @pytest.mark.parametrize(
     ("listed", "requested", "expected"),
-    [("a", "", "a"), ("a", "hi", "a"), ("j", "h", "j"), ("ab", "hb", "b"), ("ji", "hij", "i")],
+    [
+        ("a", "", "a"),
+        ("ji", "", "i"),
+        ("a", "hi", "a"),
+        ("j", "h", "j"),
+        ("ab", "hb", "b"),
+        ("ji", "hij", "i"),
+    ],
 )
 def test_a_volume_is_in_a_zone_that_its_storage_class_lists(listed, requested, expected):
     driver = ScenarioDriver(provider="alibaba")
@@ -101,3 +108,60 @@ def test_a_storage_class_with_no_usable_zone_names_the_settings():
     result = ScenarioDriver(provider="alibaba").create("v", parameters={"zoneId": "cn-beijing-a"})
     assert result.code == "RESOURCE_EXHAUSTED"
     assert "no zone 'cn-beijing-a'; set cloud.region or cloud.zones" in result.message
+
+
+@pytest.mark.parametrize(
+    ("provider", "types", "limits"),
+    [
+        ("gcp", "dynamic", {"hyperdisk-balanced": {"capacity_gib": 0}}),
+        ("alibaba", "available", {"cloud_ssd": {"region_quota_gib": 0}}),
+    ],
+)
+@pytest.mark.parametrize("is_mapped", [True, False])
+def test_an_error_mapping_drops_fallbacks_that_the_real_driver_lacks(
+    provider, types, limits, is_mapped
+):
+    settings = {"error_mapping": provider if is_mapped else "spec"}
+    driver = ScenarioDriver(settings, provider=provider, disk_types=limits)
+    assert driver.create("v", parameters={"type": types}).ok != is_mapped
+
+
+def test_an_error_mapping_still_finds_the_zone_of_a_snapshot():
+    driver = ScenarioDriver({"error_mapping": "aws"}, provider="aws", zones=["a", "b"])
+    driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=1, zones=["b"])
+    source = {"snapshot": {"snapshot_id": "s"}}
+    result = driver.create("v", volume_content_source=source, **within("a", "b"))
+    assert zone_of(driver, result) == "b"
+
+
+def test_a_further_zone_counts_once_and_stays_removed_while_it_has_disks():
+    driver = ScenarioDriver(provider="aws", capacity_gib=20)
+    driver.control("AddZone", name="us-east-1d")
+    capacity = driver.call_with_fields(
+        "GetCapacity", accessible_topology={"segments": {KEY: "us-east-1d"}}
+    )
+    assert assert_ok(capacity).available_capacity == 20 * GIB
+    assert_ok(driver.create("first", **within("us-east-1d")))
+    driver.control("RemoveZone", name="us-east-1d", force=True)
+    assert driver.create("second", **within("us-east-1d")).code == "RESOURCE_EXHAUSTED"
+
+
+@pytest.mark.parametrize(
+    ("reported", "requested"),
+    [
+        ({"pool": "db"}, {"pool": "db"}),
+        ({KEY: "a"}, {KEY: "a"}),
+        ({}, {KEY: "a", "topology.gke.io/zone": "b"}),
+    ],
+)
+def test_a_key_that_a_node_reports_decides_the_zone(reported, requested):
+    instance = {"zone": "b", "topology": reported}
+    driver = ScenarioDriver(provider="gcp", zones=["a", "b"], instances=instance)
+    result = driver.create("v", accessibility_requirements={"requisite": [{"segments": requested}]})
+    assert zone_of(driver, result) == "b"
+
+
+def test_only_a_clone_may_ignore_the_requirement_of_a_retry():
+    driver = ScenarioDriver(provider="azure")
+    assert_ok(driver.create("v", **within("eastus-1")))
+    assert driver.create("v", **within("eastus-2")).code == "ALREADY_EXISTS"

@@ -99,6 +99,20 @@ def test_rpcs_report_allocated_and_changed_blocks(driver: SmallDriver) -> None:
     assert reported_blocks(delta(driver)) == [2, 4, 9]
     assert reported_blocks(delta(driver, starting_offset=3 * BLOCK_BYTES)) == [4, 9]
     assert reported_blocks(delta(driver, starting_offset=10 * GIB)) == []
+    assert reported_blocks(delta(driver, base="new")) == []
+
+
+def test_directory_is_fully_allocated_and_has_no_delta(driver: SmallDriver, monkeypatch) -> None:
+    monkeypatch.setattr(Images, "tracks_blocks", lambda *_: False)
+    first, end, beyond = (
+        driver.call_with_fields("GetMetadataAllocated", snapshot_id="new", starting_offset=offset)
+        for offset in (0, 10 * GIB, 10 * GIB + 1)
+    )
+    assert [item.size_bytes for item in assert_ok(first).block_metadata] == [10 * GIB]
+    assert reported_blocks(end) == []
+    assert not driver.journal.entries()[1].response().get("block_metadata")
+    assert beyond.code == "OUT_OF_RANGE"
+    assert delta(driver).code == "FAILED_PRECONDITION"
 
 
 @pytest.mark.parametrize(
@@ -107,7 +121,7 @@ def test_rpcs_report_allocated_and_changed_blocks(driver: SmallDriver) -> None:
         ({"starting_offset": -1}, "OUT_OF_RANGE"),
         ({"starting_offset": 10 * GIB + 1}, "OUT_OF_RANGE"),
         ({"max_results": -1}, "INVALID_ARGUMENT"),
-        ({"base": "other"}, "INVALID_ARGUMENT"),
+        ({"target": "other"}, "INVALID_ARGUMENT"),
         ({"base": "new", "target": "old"}, "INVALID_ARGUMENT"),
         ({"base": "no-such"}, "NOT_FOUND"),
         ({"target": "no-such"}, "NOT_FOUND"),
@@ -171,7 +185,15 @@ def test_fault_before_the_handler_fails_the_stream_with_no_messages(driver: Smal
     assert stream_delta(driver, 2) == ["UNAVAILABLE"]
 
 
-def test_reply_fault_overrides_the_streamed_blocks(driver: SmallDriver) -> None:
-    block = {"byte_offset": 7 * BLOCK_BYTES, "size_bytes": 1}
+def test_delay_after_the_first_message_does_not_repeat_it(driver: SmallDriver) -> None:
+    driver.faults.create(make_fault(rpc="GetMetadataDelta", when="after", delay="1s"))
+    assert stream_delta(driver, 2) == [[2, 4], [9]]
+
+
+@pytest.mark.parametrize(("number", "size"), [(7, 1), (0, 0)])
+def test_reply_fault_overrides_the_streamed_blocks(
+    driver: SmallDriver, number: int, size: int
+) -> None:
+    block = {"byte_offset": number * BLOCK_BYTES, "size_bytes": size}
     driver.faults.create(make_fault(rpc="GetMetadataDelta", reply={"block_metadata": [block]}))
-    assert stream_delta(driver, 2) == [[7]]
+    assert stream_delta(driver, 2) == [[number]]

@@ -255,6 +255,7 @@ def test_zonal_snapshot_can_be_restored_only_in_its_zone() -> None:
         assert list(volume.accessible_topology) == [topology(OTHER_ZONE)]
     retry = snapshot(driver, accessibility_requirements=in_zone(ZONE))
     assert retry.code == "ALREADY_EXISTS"
+    assert snapshot(driver).ok
 
 
 def test_snapshot_available_in_all_zones_reports_no_topology() -> None:
@@ -265,6 +266,13 @@ def test_snapshot_available_in_all_zones_reports_no_topology() -> None:
     assert not assert_ok(result).snapshot.accessible_topology
     unknown_zone = snapshot(driver, "c", accessibility_requirements=in_zone("no-such"))
     assert unknown_zone.code == "RESOURCE_EXHAUSTED"
+    assert snapshot(driver, "a", accessibility_requirements=in_zone(ZONE)).ok
+
+
+def test_preferred_zone_of_a_snapshot_must_be_requisite() -> None:
+    requirement = {"requisite": [topology(ZONE)], "preferred": [topology(OTHER_ZONE)]}
+    result = snapshot(driver_with(), accessibility_requirements=requirement)
+    assert result.code == "INVALID_ARGUMENT"
 
 
 def test_snapshot_topology_is_ignored_without_the_capability() -> None:

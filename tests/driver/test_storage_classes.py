@@ -3,7 +3,7 @@
 import pytest
 
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import Mode, assert_ok, capability
+from tests.driver.small_driver import GIB, Mode, assert_ok, capability
 
 ALIBABA_ZONE = "topology.diskplugin.csi.alibabacloud.com/zone"
 
@@ -35,6 +35,8 @@ def modify(driver, id="d", **values):
         ),
         ("azure", {"skuName": "Premium_ZRS"}, {"skuname": "Premium_LRS"}, ("Premium_LRS", 1, 1)),
         ("alibaba", {}, {}, ("cloud_ssd", 1, 1)),
+        ("azure", {"maxShares": "2", "max_attachments": "3"}, {}, ("StandardSSD_LRS", 1, 3)),
+        ("gcp", {"type": "dynamic", "hyperdisk-type": "hyperdisk-ml"}, {}, ("hyperdisk-ml", 1, 1)),
         ("alibaba", {"type": "available", "multiAttach": "true"}, {}, ("cloud_ssd", 1, 16)),
         ("alibaba", {"type": "cloud_auto,cloud"}, {"diskTags/a": "b"}, ("cloud_auto", 1, 1)),
     ],
@@ -72,6 +74,31 @@ def test_disk_type_fallback_skips_types_that_the_preferred_node_cannot_attach():
         assert disk.type == expected
 
 
+@pytest.mark.parametrize(
+    ("other_zone", "has_topology", "expected"),
+    [("a", True, "cloud_essd"), ("b", True, "cloud_ssd"), ("b", False, "cloud_essd")],
+)
+def test_disk_type_fallback_considers_all_nodes_of_the_preferred_zone(
+    other_zone, has_topology, expected
+):
+    driver = ScenarioDriver(
+        {"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": has_topology}}},
+        provider="alibaba",
+        instance_types={"old": {"disk_types": {"cloud_ssd": 8}}},
+        instances=[{"id": "i-1", "type": "old", "zone": "a"}, {"id": "i-2", "zone": other_zone}],
+    )
+    requirement = {"preferred": [{"segments": {ALIBABA_ZONE: "a"}}]}
+    parameters = {"type": "cloud_essd,cloud_ssd"}
+    disk = create(driver, parameters=parameters, accessibility_requirements=requirement)
+    assert disk.type == expected
+
+
+def test_fallback_disk_types_share_the_capacity_of_a_zone():
+    driver = ScenarioDriver(provider="alibaba", zones=["a"], capacity_gib=10)
+    result = driver.call_with_fields("GetCapacity", parameters={"type": "cloud_essd,cloud_ssd"})
+    assert assert_ok(result).available_capacity == 10 * GIB
+
+
 def test_the_zone_parameter_selects_a_zone():
     parameters = {"zoneId": "cn-beijing-a,cn-hangzhou-j"}
     assert create(ScenarioDriver(provider="alibaba"), parameters=parameters).zone == "cn-hangzhou-j"
@@ -106,6 +133,71 @@ def test_modifying_the_type_parameter_changes_the_disk_type():
     disk = driver.control("GetDisk", id="d")
     assert (disk.type, disk.replica_zones) == ("Premium_ZRS", ["eastus-2", "eastus-3"])
     assert modify(driver, skuName="Premium_LRS").code == "INVALID_ARGUMENT"
+    assert_ok(modify(driver, skuName="StandardSSD_ZRS"))
+
+
+def test_modifying_a_volume_to_its_own_type_adds_no_replica():
+    driver = ScenarioDriver(provider="azure", zones=["a", "b"])
+    disk = create(driver, parameters={"skuName": "Premium_ZRS"})
+    driver.control("AddZone", name="c")
+    assert_ok(modify(driver, disk.id, skuName="Premium_ZRS"))
+    assert driver.control("GetDisk", id=disk.id).replica_zones == ["b"]
+
+
+@pytest.mark.parametrize(("value", "expected"), [("ssd", "ssd"), ("unknown", "")])
+def test_generic_provider_converts_a_disk_only_to_a_type_that_exists(value, expected):
+    driver = ScenarioDriver({"mutable_parameters": ["type"]}, disk_types={"ssd": {}}, disks=["d"])
+    assert_ok(modify(driver, type=value))
+    assert driver.control("GetDisk", id="d").type == expected
+
+
+@pytest.mark.parametrize(
+    ("disk", "values", "code"),
+    [
+        ({}, {}, "OK"),
+        ({"type": "pd-ssd"}, {}, "INVALID_ARGUMENT"),
+        ({"type": "pd-ssd"}, {"type": "hyperdisk-balanced"}, "OK"),
+    ],
+)
+def test_iops_must_apply_to_the_type_that_the_disk_will_have(disk, values, code):
+    settings = {"reject_unknown_parameters": True, "mutable_parameters": ["type", "iops"]}
+    driver = ScenarioDriver(settings, provider="gcp", disks=[{"id": "d", **disk}])
+    assert modify(driver, iops="3000", **values).code == code
+
+
+@pytest.mark.parametrize(
+    ("provider", "is_strict", "listed", "field", "key", "code"),
+    [
+        ("generic", True, None, "parameters", "iops", "OK"),
+        ("generic", True, ["tier"], "parameters", "tier", "OK"),
+        ("gcp", True, None, "parameters", "iops", "INVALID_ARGUMENT"),
+        ("generic", True, None, "mutable_parameters", "iops", "OK"),
+        ("azure", False, None, "mutable_parameters", "iops", "OK"),
+        ("generic", False, ["tag[0]"], "mutable_parameters", "tag[0]", "OK"),
+    ],
+)
+def test_mutable_keys_that_a_new_volume_accepts(provider, is_strict, listed, field, key, code):
+    settings = {"reject_unknown_parameters": is_strict, "mutable_parameters": listed}
+    assert (
+        ScenarioDriver(settings, provider=provider).create("v", **{field: {key: "1"}}).code == code
+    )
+
+
+def test_error_says_that_no_mutable_key_is_supported():
+    driver = ScenarioDriver({"mutable_parameters": []})
+    assert modify(driver, iops="1").message.endswith("supported keys: none")
+
+
+def test_names_in_the_scenario_override_those_of_the_provider():
+    regional = {"replication-type": "mirrored"}
+    driver = ScenarioDriver(
+        {"reject_unknown_parameters": True},
+        provider="gcp",
+        regional_parameters=regional,
+        disk_types={"dynamic": {}},
+    )
+    disk = create(driver, parameters={"type": "dynamic", **regional})
+    assert (disk.type, len(disk.replica_zones)) == ("dynamic", 1)
 
 
 def test_changing_the_disk_type_requires_instance_support_and_free_capacity():
@@ -133,6 +225,7 @@ def test_rejecting_unknown_parameters_and_multi_node_file_systems_is_opt_in(enab
     driver = ScenarioDriver(settings, provider="gcp")
     driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
     assert driver.create("a", parameters={"typo": "x"}).code == code
+    assert driver.call_with_fields("GetCapacity", parameters={"typo": "x"}).code == code
     assert driver.create("b", mutable_parameters={"iops": "3000"}).code == code
     many_writers = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
     assert driver.create("c", volume_capabilities=many_writers).code == code

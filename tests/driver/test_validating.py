@@ -8,7 +8,9 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.co.calling import CallResult
-from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP
+from mockdriver.driver.capabilities import SINGLE_NODE_MULTI_WRITER, VOLUME_MOUNT_GROUP
+from mockdriver.mounts.contents import Contents
+from mockdriver.request_errors import InvalidField
 from tests.driver.small_driver import (
     AccessMode,
     Mode,
@@ -75,6 +77,16 @@ def test_multi_node_mode_is_not_confirmed_for_a_single_attach_disk(mode: AccessM
         "volume_capabilities: the volume can be attached to only one node at a time, "
         "because its max_attachments is 1"
     )
+    shared = assert_ok(validate(small_driver(), "vol-shared", volume_capabilities=requested))
+    assert shared.confirmed.volume_capabilities == requested
+
+
+def test_only_modes_whose_capability_is_on_are_confirmed() -> None:
+    driver = small_driver(switches={SINGLE_NODE_MULTI_WRITER: False, VOLUME_MOUNT_GROUP: False})
+    requested = [capability(Mode.SINGLE_NODE_MULTI_WRITER)]
+    assert reason(driver, volume_capabilities=requested).endswith("which is off")
+    response = assert_ok(validate(driver, volume_capabilities=[BLOCK]))
+    assert response.confirmed.volume_capabilities == [BLOCK]
 
 
 def test_validation_confirms_only_the_parameters_the_volume_was_created_with() -> None:
@@ -83,7 +95,8 @@ def test_validation_confirms_only_the_parameters_the_volume_was_created_with() -
     assert dict(
         assert_ok(validate(driver, volume, parameters=parameters)).confirmed.parameters
     ) == (parameters)
-    assert not assert_ok(validate(driver, volume)).confirmed.parameters
+    confirmed = assert_ok(validate(driver, volume)).confirmed
+    assert (confirmed.volume_capabilities, confirmed.parameters) == ([capability()], {})
     assert reason(driver, volume, parameters={"type": "slow"}) == (
         "parameters: the volume was created with different values"
     )
@@ -95,6 +108,26 @@ def test_mismatched_mutable_parameters_are_not_confirmed() -> None:
     assert reason(driver, mutable_parameters={"a": "b"}).startswith("mutable_parameters: ")
 
 
-def test_volume_context_is_confirmed_and_echoed() -> None:
-    response = assert_ok(validate(small_driver(), volume_context={"pool": "fast"}))
+def test_volume_context_is_confirmed_and_echoed_without_tokens() -> None:
+    context = {"pool": "fast", "csi.storage.k8s.io/serviceAccount.tokens": "secret"}
+    response = assert_ok(validate(small_driver(), volume_context=context))
     assert response.confirmed.volume_context == {"pool": "fast"}
+
+
+class NoBlockAccess(Contents):
+    """Rejects block access to one volume, or to new volumes if `id` is None."""
+
+    def __init__(self, id):
+        self.id = id
+
+    def check(self, capabilities, id=None):
+        if id == self.id and BLOCK in capabilities:
+            raise InvalidField("volume_capabilities", "no block access")
+
+
+def test_capability_must_suit_the_stored_data() -> None:
+    block, message = {"volume_capabilities": [BLOCK]}, "volume_capabilities: no block access"
+    assert small_driver(contents=NoBlockAccess(None)).create("new", **block).message == message
+    driver = small_driver(contents=NoBlockAccess("vol"))
+    clone = driver.create("clone", volume_content_source={"volume": {"volume_id": "vol"}}, **block)
+    assert reason(driver, **block) == clone.message == message

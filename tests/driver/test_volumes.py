@@ -9,7 +9,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS
 from tests.cloud.small_region import OTHER_ZONE, ZONE
-from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology
+from tests.driver.small_driver import GIB, SmallDriver, assert_ok, capability, in_zone, topology
 
 
 def two_zones(**options: Any) -> SmallDriver:
@@ -116,6 +116,29 @@ def test_create_retry_for_a_different_zone_returns_already_exists() -> None:
         result = driver.create("pvc-1", accessibility_requirements=in_zone(zone))
         assert result.code == "ALREADY_EXISTS"
         assert "accessibility_requirements" in result.message
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"volume_capabilities": [capability("MULTI_NODE_MULTI_WRITER")]},
+        {"accessibility_requirements": {"preferred": [topology(OTHER_ZONE)]}},
+    ],
+)
+def test_stricter_request_matches_only_a_volume_that_meets_it(fields: Any) -> None:
+    driver = two_zones()
+    assert_ok(driver.create("plain"))
+    assert driver.create("plain", **fields).code == "ALREADY_EXISTS"
+    assert assert_ok(driver.create("new", **fields)) == assert_ok(driver.create("new", **fields))
+
+
+@pytest.mark.parametrize(
+    "fields", [{"capacity_range": capacity_range(2, 1)}, {"volume_content_source": {"volume": {}}}]
+)
+def test_invalid_field_takes_precedence_over_an_existing_name(fields: Any) -> None:
+    driver = two_zones()
+    assert_ok(driver.create("pvc-1"))
+    assert driver.create("pvc-1", **fields).code == "INVALID_ARGUMENT"
 
 
 @pytest.mark.parametrize(
