@@ -119,17 +119,13 @@ class Calls:
     """
 
     def __init__(
-        self,
-        journal: Journal,
-        filter: CallFilter,
-        warnings: WarningReporter | None = None,
-        is_mark_lost: Callable[[], bool] = lambda: False,
+        self, journal: Journal, filter: CallFilter, warnings: WarningReporter | None = None
     ) -> None:
         """Create the query. Raises TypeError if the filter has an unknown field."""
         self._journal = journal
         self._conditions = filter
         self._message = filter_message(filter)
-        self._is_mark_lost = is_mark_lost
+        self._is_mark_lost: Callable[[], bool] = lambda: False
         self._warnings = warnings or WarningReporter()
         self._warnings.report(blank_warnings(filter))
 

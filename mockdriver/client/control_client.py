@@ -177,10 +177,11 @@ class ControlClient:
         Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
-        is_mark_lost = partial(self._is_lost, filter.get("after", 0))
-        if "after" in filter:
-            filter["after"] = current_number(filter["after"], self.warnings)
-        return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings, is_mark_lost)
+        if mark := filter.get("after", 0):
+            filter["after"] = current_number(mark, self.warnings)
+        calls = Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings)
+        calls._is_mark_lost = partial(self._is_lost, mark)  # A query can outlive the server.
+        return calls
 
     def timeline(
         self,
