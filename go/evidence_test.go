@@ -79,6 +79,8 @@ func TestDriverLiteralWithAClosedConnectionSaysThatFaultsAreUnchecked(t *testing
 func TestDriverWithoutAControlAPINamesTheChecksThatItSkips(t *testing.T) {
 	expectNotices(t, "the scenario was not checked", "the faults were not checked")
 	driver := mockdriver.StartStrict(t, "--control-endpoint=off")
+	// This also checks the faults, before there is a file for them.
+	record(t, func(t testing.TB) { driver.LoadScenario(t, "three-zones") }).expectFailure()
 	equal(t, os.WriteFile(filepath.Join(filepath.Dir(socketOf(driver)), "faults"), []byte("{"), 0o600), nil)
 }
 

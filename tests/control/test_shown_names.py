@@ -82,7 +82,9 @@ def test_timeline_of_an_ambiguous_claim_asks_for_an_id(server, volume):
 def test_claim_stands_for_its_deleted_volume_until_it_has_a_new_one(server):
     first = claim(server, "first", "shop", "data-0")
     server.csi(csi_pb2.DeleteVolumeRequest(volume_id=first))
-    assert first in server.call("Diagnostics.GetTimeline", volume_id="data-0").title
+    claim(server, "first", "shop", "logs")
+    timeline = server.call("Diagnostics.GetTimeline", volume_id="data-0")
+    assert timeline.title == f"volume {first} (first)"
 
     second = claim(server, "second", "shop", "data-0")
     assert second in server.call("Diagnostics.GetTimeline", volume_id="data-0").title

@@ -118,10 +118,12 @@ def test_connected_report_lists_no_call_for_another_volume_as_its_own(mockdriver
         publish(mockdriver, "other")
         mockdriver.csi.identity.Probe()
         driver.calls().expect(in_this_order=[PUBLISH, "Probe"])
+        driver.fail("*", delay=0.001)
+        mockdriver.csi.identity.GetPluginInfo()
 
         own = driver.control.diagnostics.ChooseTimelines().own_calls
 
-    assert (own.total, [call.sequence for call in own.calls]) == (2, [1, 3])
+    assert (own.total, [call.sequence for call in own.calls]) == (3, [1, 3, 4])
 
 
 def test_connected_wait_describes_only_calls_for_its_volume(mockdriver):
