@@ -25,9 +25,13 @@ class SessionStart(NamedTuple):
 
     session: str
     last_positions: Mapping[str, int]
-    """The positions of the newest disk and attachment when the session opened, by kind."""
+    """The positions of the newest disk and attachment when the session opened, by kind.
+
+    Network interfaces need none, because they are only ever removed out of band.
+    """
 
     def had(self, kind: str, position: int) -> bool:
+        """Return whether the resource at a position is older than the session."""
         return position <= self.last_positions.get(kind, 0)
 
 

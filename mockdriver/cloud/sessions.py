@@ -72,18 +72,17 @@ class SessionOperator(Operator):
             super().remove_network_interfaces(instance, count, id)
             return
         with self._core as store:
-            table = store.network_interfaces
             interfaces = store.interfaces_on(store.instances[instance].id)
             removable = [
                 interface
                 for owner in ("", self._session)
                 for interface in interfaces
-                if store.sessions.owner_at(table.kind, table.position(interface.id)) == owner
+                if _owner_of(store, interface) == owner
             ]
             if count > len(removable):
                 raise NetworkInterfaceNotFound(instance, count, len(removable))
             for interface in removable[len(removable) - count :]:
-                table.remove(interface.id)
+                store.network_interfaces.remove(interface.id)
 
     def _reserved_interface_ids(self, store: Store) -> set[str]:
         """Keep a generated id from putting back an interface that someone else has removed."""
@@ -113,6 +112,11 @@ def identity_of(item: Resource) -> Identity:
     if isinstance(item, Attachment):
         return Identity("attachment", item.disk, item.instance)
     return Identity("network interface", item.id, item.instance)
+
+
+def _owner_of(store: Store, interface: NetworkInterface) -> str:
+    table = store.network_interfaces
+    return store.sessions.owner_at(table.kind, table.position(interface.id))
 
 
 def _of(session: str | None, table: Table[Any, _Record]) -> list[_Record]:
@@ -163,7 +167,7 @@ def record_driver_removals(store: Store) -> None:
     """Record what a transaction of the cloud API has removed."""
     if store.sessions.starts:
         for position, item in _removed(store):
-            _show_removal(store, position, identity_of(item), is_out_of_band=False)
+            _record_as_seen(store, position, identity_of(item), is_out_of_band=False)
 
 
 def _removed(store: Store) -> Iterator[tuple[int, Resource]]:
@@ -190,7 +194,7 @@ def _record_removal(store: Store, session: str, position: int, item: Resource) -
     if session and owner == session:
         _give_up(store, owner, identity)
         return
-    _show_removal(store, position, identity, is_out_of_band=True)
+    _record_as_seen(store, position, identity, is_out_of_band=True)
     if session:
         to_restore = None
         if isinstance(item, NetworkInterface) and item.instance in store.instances and not owner:
@@ -198,7 +202,9 @@ def _record_removal(store: Store, session: str, position: int, item: Resource) -
         store.sessions.removals.put(SessionRemoval(session, identity, owner, to_restore))
 
 
-def _show_removal(store: Store, position: int, identity: Identity, *, is_out_of_band: bool) -> None:
+def _record_as_seen(
+    store: Store, position: int, identity: Identity, *, is_out_of_band: bool
+) -> None:
     """Give each open session that can put a resource back its own record of the removal."""
     records, kind = store.sessions, identity.kind
     owner = records.owner_at(kind, position)
@@ -210,6 +216,7 @@ def _show_removal(store: Store, position: int, identity: Identity, *, is_out_of_
 
 
 def _record_addition(store: Store, session: str, position: int, identity: Identity) -> None:
+    """Give a new resource to the session, and one that it puts back to its previous owner."""
     if not session:
         _forget_removal(store, identity)
         return
@@ -227,12 +234,14 @@ def _forget_removal(store: Store, identity: Identity) -> None:
     if identity in records.removals:
         records.removals.remove(identity)
     for seen in records.seen_removals_of(identity):
-        # The new position does not show that the resource existed at the start, so the record must.
+        # The resource now has a new position, so only this record shows that it existed at the
+        # session's start. That matters if it is removed again.
         if not seen.existed_at_start:
             records.seen.remove((seen.session, identity))
 
 
 def _give_up(store: Store, owner: str, identity: Identity) -> None:
+    """Record that an owner has removed its resource, which no session can then put back."""
     for seen in store.sessions.seen_removals_of(identity):
         if seen.owner == owner:
             store.sessions.seen.remove((seen.session, identity))
@@ -301,9 +310,7 @@ def _restore_interfaces(store: Store, session: str | None) -> list[NetworkInterf
             continue
         _forget_removal(store, removal.identity)
         id = interface.id
-        is_back = table.get(id) == interface and not records.owner_at(
-            table.kind, table.position(id)
-        )
+        is_back = table.get(id) == interface and not _owner_of(store, interface)
         if interface.instance in store.instances and not is_back:
             while id in table:  # Another interface has since been given the id.
                 id += "-restored"
