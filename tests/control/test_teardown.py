@@ -10,7 +10,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import CloudError, TooManyFreeSlots
 from mockdriver.control.effects import EFFECTS
-from mockdriver.control.errors import SharedState
+from mockdriver.control.errors import AttachmentGone, SharedState
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.state.state_file import StateFile
 from tests.control.persisted_server import PersistedServer
@@ -214,6 +214,42 @@ def test_disk_of_a_held_call_stays_even_if_the_released_call_ends_first(monkeypa
     assert ("disk", "x") in resources(server)
 
 
+def test_teardown_ends_the_wait_for_an_attachment_that_it_removes():
+    server = SmallServer(SCENARIO, runtime := SeededRuntime(0))
+    token = connect(server)
+    server.call("Cloud.SetTransitions", attach="held")
+
+    def attach():
+        with pytest.raises(AttachmentGone):
+            server.call("Cloud.Attach", session=token, instance="n1", disk="c", wait=True)
+
+    def tear_down():
+        runtime.wait(runtime.event(), until=1)
+        close(server, token)
+
+    runtime.run(attach, tear_down)
+
+
+def test_teardown_names_the_attachment_and_the_disk_that_are_in_use():
+    server = SmallServer(SCENARIO, runtime := SeededRuntime(0))
+
+    def test():
+        token = connect(server)
+        server.call("Cloud.AddDisk", session=token, id="x")
+        server.csi(publish("x", "n1"))
+        server.call("Cloud.Attach", session=token, instance="n1", disk="c")
+        server.call("Faults.CreateFault", fault={"rpc": "*", "hold": "h"})
+        runtime.start(partial(server.csi, unpublish("c", "n1")), "CO")
+        server.call("Faults.WaitForHeld", barrier="h")
+        assert close(server, token).notices == [
+            'disk "c" is still in use on node "n1", so it was not detached',
+            'disk "x" is still in use, so it was not removed',
+        ]
+        server.call("Faults.ReleaseBarrier", barrier="h")
+
+    runtime.run(test)
+
+
 def test_id_that_was_removed_before_the_session_is_new():
     server = SmallServer(SCENARIO)
     connect(server)
@@ -230,9 +266,9 @@ def test_generated_interface_id_avoids_the_one_that_another_session_will_restore
     server.call("Cloud.RemoveNetworkInterface", session=first, instance="i-2")
     server.call("Cloud.AddNetworkInterface", session=second, instance="i-2")
 
-    close(server, first)
+    assert close(server, first).undone == 1
     assert resources(server) == {*before, ("eni", "i-2-eni-3")}
-    close(server, second)
+    assert close(server, second).undone == 1
     assert resources(server) == before
 
 
@@ -267,6 +303,18 @@ def test_records_of_release_0_6_are_undone_once(tmp_path):
 
     assert resources(server) == before - {("disk", "c")} | {("eni", "old")}
     assert record_count(PersistedServer(server.crash(), SCENARIO)) == 0
+
+
+@pytest.mark.parametrize(("adder", "undone"), [(OLD, 0), (OTHER, 2)])
+def test_node_keeps_an_interface_that_was_replaced_in_release_0_6(adder, undone, tmp_path):
+    changes = [
+        (OLD, "network interface", 99, {"removed": {"id": "n1-e", "instance": "n1"}}),
+        (adder, "network interface", 1, {}),
+    ]
+    server = upgraded(tmp_path / "state", changes)
+
+    assert sum(close(server, f"{name}:-1").undone for name in (OLD, OTHER)) == undone
+    assert len(server.call("Cloud.GetInstance", id="n1").network_interfaces) == 1
 
 
 def test_sessions_of_release_0_7_continue(tmp_path):
