@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import count
+from typing import Any
 
 from mockdriver.cloud import (
     DEFAULT_CAPACITY_GIB,
@@ -105,6 +106,9 @@ class SmallRegion:
 
     def api_calls(self) -> dict[str, int]:
         return {meter.name: meter.calls for meter in self.api.meters()}
+
+    def change_settings(self, **changes: Any) -> None:
+        self.operator.change_settings(lambda settings: replace(settings, **changes))
 
     def add_instance(
         self,

@@ -59,6 +59,14 @@ def test_sleep_until_a_past_time_returns_immediately() -> None:
     assert peer.callbacks == []
 
 
+def test_time_since_an_earlier_attempt_counts_once_toward_the_latency() -> None:
+    runtime = VirtualRuntime()
+    runtime.advance(10)
+    caller = CallContext(runtime)
+    caller.resume_from(7)
+    assert [caller.remaining_latency(2) for _ in range(3)] == [0, 1, 2]
+
+
 # ------------------------------------------------------------------------------------ peer callback
 
 

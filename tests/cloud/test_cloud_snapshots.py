@@ -84,6 +84,24 @@ def test_restore_reuses_disk_ids_but_not_attachment_numbers(region: SmallRegion)
     assert region.cloud.core.store.disks.last_position > position
 
 
+def test_server_without_a_seed_reuses_no_id_after_a_restore(region: SmallRegion) -> None:
+    region.cloud.core.run_id = "run"
+    snapshot, first = region.cloud.snapshot(), region.cloud.fresh_id("vol")
+    region.cloud.restore(snapshot)
+    assert region.cloud.fresh_id("vol") != first
+
+
+def test_restore_remembers_the_most_recently_removed_disks(
+    region: SmallRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mockdriver.cloud.removed.MAX_REMOVED", 2)
+    for id in "abc":
+        region.operator.remove_disk(region.add_disk(id))
+    region.api.modify_disk("vol-1", region.caller, size_gib=20)
+    region.cloud.restore(region.cloud.snapshot())
+    assert [disk.id for disk in region.cloud.core.store.removed_disks] == ["b", "c"]
+
+
 def test_loading_a_cloud_snapshot_does_not_reuse_attachment_numbers(
     region: SmallRegion,
 ) -> None:

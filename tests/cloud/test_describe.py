@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.cloud.errors import InstanceNotFound
+from mockdriver.cloud.errors import DiskNotFound, InstanceNotFound
 from tests.cloud.small_region import SmallRegion
 
 
@@ -27,6 +27,11 @@ def test_unknown_instance_ids_fail_the_whole_batch(region: SmallRegion) -> None:
     with pytest.raises(InstanceNotFound) as error:
         region.api.describe_instances(["i-1", "i-x", "i-2", "i-y"], region.caller)
     assert error.value.ids == ("i-x", "i-y")
+
+
+def test_error_names_every_unknown_disk(region: SmallRegion) -> None:
+    with pytest.raises(DiskNotFound, match="'x', 'y'"):
+        region.api.describe_disks(["x", "i-1-boot", "y"], region.caller)
 
 
 def test_description_is_unaffected_by_later_changes(region: SmallRegion) -> None:

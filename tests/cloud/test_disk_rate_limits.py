@@ -59,6 +59,21 @@ def test_a_state_snapshot_keeps_the_tokens_of_each_disk():
         assert [is_allowed(server, disk) for disk in "ab"] == [False, True]
 
 
+def test_setting_the_limit_refills_each_bucket_and_keeps_the_counters():
+    server, quota = SmallServer(SCENARIO), {"burst": 1, "per_second": 0, "per_disk": True}
+    assert_one_call_for_each_disk(server)
+    api = server.call("Cloud.SetQuota", api="create_snapshot", quota=quota)
+    assert (api.calls, api.throttled) == (4, 2)
+    assert_one_call_for_each_disk(server)
+
+
+def test_a_removed_limit_is_neither_enforced_nor_exported():
+    server = SmallServer(SCENARIO)
+    server.call("Cloud.SetQuota", api="create_snapshot", quota={})
+    assert all(is_allowed(server, disk) for disk in "aa")
+    assert "create_snapshot" not in server.call("State.ExportScenario").yaml
+
+
 def test_a_throttled_group_snapshot_takes_no_token():
     server = SmallServer(SCENARIO)
     assert is_allowed(server, "b")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mockdriver.cloud import Transition
-from mockdriver.cloud.errors import DiskSizeNotAllowed, ZoneFull, ZoneNotFound
+from mockdriver.cloud.errors import DiskSizeNotAllowed, DiskTypeNotFound, ZoneFull, ZoneNotFound
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
 
 
@@ -14,6 +14,12 @@ def region() -> SmallRegion:
     region = SmallRegion()
     region.operator.add_zone(ZONE)
     return region
+
+
+def test_generated_snapshot_id_skips_ids_already_in_use(region: SmallRegion) -> None:
+    first_id = SmallRegion().cloud.fresh_id("snap")
+    region.operator.take_snapshot(first_id, region.add_disk("vol"))
+    assert region.cloud.fresh_id("snap") != first_id
 
 
 def test_generated_disk_id_skips_ids_already_in_use(region: SmallRegion) -> None:
@@ -41,6 +47,11 @@ def test_create_disk_rejects_an_unknown_zone(
     with pytest.raises(ZoneNotFound) as error:
         region.api.create_disk(OTHER_ZONE, 10, region.caller)
     assert (error.value.zone, error.value.zones) == (OTHER_ZONE, (ZONE,))
+
+
+def test_create_disk_rejects_an_unknown_type(region: SmallRegion) -> None:
+    with pytest.raises(DiskTypeNotFound):
+        region.api.create_disk(ZONE, 10, region.caller, type="unknown")
 
 
 def test_find_disks_returns_tagged_disks_oldest_first(region: SmallRegion) -> None:
@@ -78,6 +89,13 @@ def test_page_cursor_survives_disk_deletion(region: SmallRegion) -> None:
     region.add_disk("vol-2")
     assert list_page(region, after=cursor) == (["vol-3", "vol-2"], False)
     assert list_page(region, after=region.cloud.core.store.disks.last_position) == ([], False)
+
+
+def test_next_page_repeats_no_disk_after_most_were_deleted(region: SmallRegion) -> None:
+    for id in region.add_disks(9)[1:-1]:
+        region.api.delete_disk(id, region.caller)
+    ((cursor, _),) = region.api.list_disks(0, 1, region.caller).items
+    assert list_page(region, after=cursor) == (["vol-9"], False)
 
 
 def test_list_disks_includes_attachments_and_counts_as_a_read() -> None:

@@ -7,7 +7,7 @@ from typing import Any, get_type_hints
 import pytest
 
 from mockdriver.cloud import Attachment, AttachmentState, errors
-from mockdriver.cloud.errors import CloudError
+from mockdriver.cloud.errors import SHOWN_NAMES, CloudError
 from mockdriver.message_text import single_quoted
 
 LONG = "x" * 5_000
@@ -39,3 +39,12 @@ def test_user_input_is_quoted_and_truncated() -> None:
     assert str(errors.AlreadyExists("disk", "a")) == "disk 'a' already exists"
     assert "the zones are zone-a, zone-b" in str(errors.ZoneNotFound("z", ["zone-a", "zone-b"]))
     assert "5000 characters" in single_quoted(LONG)
+
+
+@pytest.mark.parametrize(("count", "end"), [(SHOWN_NAMES, "'i'"), (SHOWN_NAMES + 1, "'i', …")])
+def test_truncated_list_ends_with_an_ellipsis(count: int, end: str) -> None:
+    assert str(errors.DiskInUse("d", ["i"] * count)).endswith(end)
+
+
+def test_size_is_in_bytes_unless_it_is_whole_gibibytes() -> None:
+    assert "has 1 GiB free, but 1610612736 bytes is" in str(errors.ZoneFull("z", 1.5, 1))

@@ -78,6 +78,12 @@ def test_removing_an_instance_type_in_use_requires_force(region: SmallRegion) ->
         region.api.describe_types(["type-of-i-1"], region.caller)
 
 
+def test_new_instance_uses_the_type_that_another_call_has_added(region: SmallRegion) -> None:
+    type_ = replace(region.type_of("i-1"), slots=9)
+    region.operator.add_instance(Instance("i-3", ZONE, type_.name), new_type=type_)
+    assert region.type_of("i-3").slots == 2
+
+
 def test_moving_an_instance_out_of_the_zone_of_its_disks_requires_force(
     region: SmallRegion,
 ) -> None:

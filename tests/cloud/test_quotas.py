@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from mockdriver.cloud import API_NAMES, CallContext, Quota
-from mockdriver.cloud.errors import CallerGone, Throttled, TooManyIds
+from mockdriver.cloud.errors import CallerGone, InstanceNotFound, Throttled, TooManyIds
 from mockdriver.cloud.quotas import Meter
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
@@ -55,6 +55,18 @@ def test_tokens_never_exceed_the_burst() -> None:
     region = region_with("describe_instances", Quota(burst=3, per_second=10))
     region.runtime.advance(1_000)
     assert count_unthrottled(region, 20) == 3
+
+
+def test_unknown_instance_is_not_found_under_a_limit_per_instance() -> None:
+    region = region_with("attach", Quota(burst=1, per_instance=True))
+    with pytest.raises(InstanceNotFound):
+        region.publish("vol", "unknown")
+
+
+def test_limit_without_a_delay_gives_a_retry_no_head_start() -> None:
+    region = region_with("describe_instances", Quota(burst=1))
+    region.describe()
+    assert region.caller.latency_start is None
 
 
 def test_refill_tolerates_floating_point_rounding() -> None:

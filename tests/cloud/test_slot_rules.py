@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -53,6 +54,20 @@ def test_slots_exhausted_error_reports_the_instance_and_slot_counts() -> None:
     region.add_instance(slots=3, shared=True, interfaces=2, boot_disk="vol-boot")
     error = assert_full(region)
     assert (error.instance, error.slots, error.users) == ("i-1", 3, 3)
+
+
+def test_boot_disk_that_uses_no_slot_can_be_attached_to_a_full_instance() -> None:
+    region = SmallRegion()
+    region.add_instance(slots=0, boot_disk="boot", boot_uses_slot=False)
+    assert region.boot_disks() == ["boot"]
+
+
+def test_attached_disk_frees_its_slot_when_it_becomes_an_exempt_boot_disk() -> None:
+    region = SmallRegion()
+    region.add_instance(slots=1, boot_uses_slot=False)
+    region.attach_new(1)
+    region.operator.change_disk("vol-1", lambda disk: replace(disk, boot=True))
+    assert_free_slots(region, 1)
 
 
 def test_multi_attached_disk_uses_a_slot_on_each_instance() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.cloud import Transition, Transitions
+from mockdriver.cloud import AttachmentState, Transition, Transitions
 from mockdriver.cloud.errors import InstanceNotFound
 from tests.cloud.small_region import SmallRegion
 
@@ -156,3 +156,21 @@ def test_detaching_an_attaching_disk_takes_the_full_detach_time(attach: Transiti
     assert region.states() == {"vol": "detaching"}
     region.runtime.advance(0.2)
     assert region.states() == {}
+
+
+@pytest.mark.parametrize("new_state", [None, "attached", "busy"])
+def test_timer_of_an_interrupted_attach_has_no_effect(new_state: str | None) -> None:
+    region = region_with("attaching", TWO_SECONDS)
+    if new_state:
+        region.operator.change_attachment("vol", "i-1", state=AttachmentState(new_state))
+    else:
+        region.unpublish("vol")
+    region.runtime.advance(2)
+    assert region.states().get("vol") == new_state
+
+
+def test_listing_snapshots_counts_as_a_read() -> None:
+    region = SmallRegion(snapshot=Transition(after_reads=1))
+    region.operator.take_snapshot("snap", region.add_disk("vol"))
+    pages = [region.api.list_snapshots(0, 1, region.caller) for _ in range(2)]
+    assert [item.pending is None for page in pages for _, item in page.items] == [False, True]

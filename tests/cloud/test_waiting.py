@@ -120,6 +120,37 @@ def test_detach_wakes_all_waiters_of_an_attach(by: str, seeds: range) -> None:
         assert setup.run(detach, waiters=2) == ["gone"] * 2, seed
 
 
+@pytest.mark.parametrize("action", ["terminate", "force an attach"])
+def test_removing_a_detaching_attachment_wakes_its_waiter(action: str) -> None:
+    setup = Waiters(0, detach=HELD)
+    setup.region.unpublish("vol")
+
+    def remove() -> None:
+        setup.region.caller.sleep_until(1)
+        if action == "terminate":
+            setup.region.operator.terminate_instance("i-1")
+        else:
+            setup.region.operator.attach("vol", "i-1", force=True)
+
+    assert setup.run(remove) == ["gone"]
+
+
+@pytest.mark.parametrize("freed_at", [1, 100])
+def test_freed_slot_wakes_the_waiter_of_a_stuck_attach(freed_at: int) -> None:
+    setup = Waiters(0)
+    region = setup.region
+    region.change_settings(stuck_attach_timeout_seconds=90)
+    region.attach_new(1)
+    setup.attachment = region.publish(region.add_disk("stuck"))
+
+    def free_a_slot() -> None:
+        region.caller.sleep_until(freed_at)
+        region.unpublish("vol")
+
+    assert setup.run(free_a_slot) == ["attached"]
+    assert setup.runtime.now() == freed_at
+
+
 @pytest.mark.parametrize("seeds", SEEDS)
 def test_wait_continues_when_a_held_detach_replaces_a_held_attach(seeds: range) -> None:
     for seed in seeds:

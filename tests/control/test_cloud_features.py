@@ -2,7 +2,13 @@
 
 import pytest
 
-from mockdriver.cloud.errors import DiskTypeInUse, DiskTypeNotFound, InstanceNotRunning, ZoneFull
+from mockdriver.cloud.errors import (
+    CloudError,
+    DiskTypeInUse,
+    DiskTypeNotFound,
+    InstanceNotRunning,
+    ZoneFull,
+)
 from mockdriver.testing import start
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import assert_ok, capability
@@ -40,8 +46,10 @@ def test_disk_type_cannot_be_removed_while_in_use():
     driver.control("AddDiskType", name="ssd")
     driver.control("AddDisk", id="d", type="ssd")
     driver.control("ChangeCloudSettings", default_disk_type="ssd")
-    with pytest.raises(DiskTypeInUse, match="'default_disk_type', 'd'"):
+    driver.control("AddInstanceType", instance_type={"name": "t", "disk_types": {"ssd": 1}})
+    with pytest.raises(DiskTypeInUse, match="'default_disk_type', 't', 'd'"):
         driver.control("RemoveDiskType", name="ssd")
+    driver.control("RemoveInstanceType", name="t")
     driver.control("ChangeDisk", id="d", type="")
     driver.control("ChangeCloudSettings", default_disk_type="")
     driver.control("RemoveDiskType", name="ssd")
@@ -114,3 +122,70 @@ def test_capacity_error_names_the_disk_type_only_if_the_type_is_the_limit():
     assert error.value.zone == "z"
     with pytest.raises(ZoneFull, match=r"has 20 GiB free, but 21 GiB is needed"):
         driver.control("AddDisk", id="d", type="slow", size_gib=21)
+
+
+@pytest.mark.parametrize(
+    ("limits", "change", "largest_gib", "needed_gib"),
+    [
+        ({}, {}, 20, 17),
+        ({}, {"replica_zones": ["c"]}, 5, 6),
+        ({"capacity_gib": 10}, {}, 10, 7),
+        ({"capacity_gib": 10}, {"type": "new"}, 10, 11),
+        ({"region_quota_gib": 20}, {}, 10, 14),
+        ({"region_quota_gib": 20}, {"type": "new"}, 10, 22),
+    ],
+)
+def test_changed_disk_is_credited_with_what_each_replica_already_uses(
+    limits, change, largest_gib, needed_gib
+):
+    driver = ScenarioDriver(
+        capacity_gib=20,
+        disk_types={name: {"replicas": 2, **limits} for name in ("old", "new")},
+        disks=[
+            {"id": "d", "type": "old", "size_gib": 4, "zone": "a", "replica_zones": ["b"]},
+            {"id": "other", "size_gib": 15, "zone": "c"},
+        ],
+    )
+    with pytest.raises(CloudError, match=f"but {needed_gib} GiB is needed"):
+        driver.control("ChangeDisk", id="d", size_gib=largest_gib + 1, **change)
+    changed = driver.control("ChangeDisk", id="d", size_gib=largest_gib, **change)
+    assert changed.size_gib == largest_gib
+
+
+@pytest.mark.parametrize(("given", "expected"), [([], ["b"]), (["c"], ["c"])])
+def test_regional_disk_gets_a_replica_zone_unless_it_names_one(given, expected):
+    driver = ScenarioDriver(zones=["a", "b", "c"], disk_types={"regional": {"replicas": 2}})
+    disk = driver.control("AddDisk", id="d", type="regional", zone="a", replica_zones=given)
+    assert disk.replica_zones == expected
+
+
+@pytest.mark.parametrize("rpc", ["AddInstance", "Attach"])
+@pytest.mark.parametrize(
+    ("accepted", "type_"), [({}, "ssd"), ({"ssd": 1}, "ssd"), ({"hdd": 1}, "")]
+)
+def test_only_a_new_published_disk_gets_the_default_type(rpc, accepted, type_):
+    driver = ScenarioDriver(
+        disk_types={"ssd": {}, "hdd": {}},
+        default_disk_type="ssd",
+        instance_types={"t": {"disk_types": accepted}},
+        disks=["old"],
+    )
+    if rpc == "AddInstance":
+        driver.control(rpc, id="n", type="t", published=["old", "new"], attached=["manual"])
+    else:
+        driver.control("AddInstance", id="n", type="t")
+        for id in ("old", "new", "manual"):
+            driver.control(rpc, instance="n", disk=id, published=id != "manual")
+    types = {disk.id: disk.type for disk in driver.control("ListDisks").disks}
+    assert types == {"old": "", "new": type_, "manual": ""}
+
+
+@pytest.mark.parametrize(("zones", "location"), [(["a"], "/zones/a/"), (["a", "b"], "/regions/")])
+def test_id_of_a_gcp_disk_names_its_zone_or_region(zones, location):
+    assert location in ScenarioDriver(provider="gcp").control_server.cloud.fresh_id("vol", zones)
+
+
+@pytest.mark.parametrize("types", ["instance_types", "disk_types"])
+def test_topology_key_of_a_type_is_known_in_any_case(types):
+    region = ScenarioDriver(**{types: {"t": {"topology": {"Rack": "1"}}}}).driver.region
+    assert [region.has_topology_keys([key]) for key in ("rack", "row")] == [True, False]

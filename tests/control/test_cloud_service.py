@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,10 +13,14 @@ from mockdriver.cloud.errors import (
     DiskInUse,
     DiskNotFound,
     DiskSnapshotNotFound,
+    DiskTypeNotFound,
     InstanceNotFound,
     InstanceTypeNotFound,
+    NetworkInterfaceNotFound,
     NotAttached,
     SlotsExhausted,
+    TooManyAttachments,
+    TooManyFreeSlots,
     TransitionUnderWay,
     ZoneFull,
     ZoneInUse,
@@ -25,6 +30,7 @@ from mockdriver.cloud.errors import (
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.scenario.build import PUBLISHED_TAGS
 from mockdriver.validation.errors import InvalidInput, format_path
+from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
@@ -72,6 +78,13 @@ def test_add_list_and_remove_zones(server: SmallServer) -> None:
         server.call("Cloud.RemoveZone", name="zone-b")
     server.call("Cloud.RemoveZone", name="zone-b", force=True)
     assert server.call("Cloud.GetInstance", id="i-3").zone == "zone-b"
+
+
+def test_rejected_change_does_not_reach_the_state_file(tmp_path: Path) -> None:
+    server = PersistedServer(tmp_path / "state")
+    with pytest.raises(ZoneInUse):
+        server.call("Cloud.RemoveZone", name="zone-b")
+    assert "zone-b" in PersistedServer(server.crash()).call("Cloud.GetCloud").zones
 
 
 def test_add_change_and_remove_instance_types(server: SmallServer) -> None:
@@ -188,6 +201,17 @@ def test_change_instance_updates_type_and_zone(server: SmallServer) -> None:
     assert server.call("Cloud.ChangeInstance", id="i-1", zone="zone-b", force=True).zone == "zone-b"
 
 
+def test_moving_an_instance_adds_its_zone() -> None:
+    server = SmallServer("cloud: {instances: [{id: n, zone: old}]}")
+    server.call("Cloud.ChangeInstance", id="n", zone="new")
+    assert server.call("Cloud.GetCloud").zones == ["old", "new"]
+
+
+def test_instance_without_a_limit_cannot_be_filled(server: SmallServer) -> None:
+    with pytest.raises(TooManyFreeSlots):
+        server.call("Cloud.FillInstance", id="i-3")
+
+
 def test_get_node_info_does_not_count_as_a_cloud_read(server: SmallServer) -> None:
     server.call("Cloud.SetTransitions", attach="after 1 read")
     server.call("Cloud.Attach", instance="i-2", disk="vol")
@@ -267,6 +291,16 @@ def test_list_disks_supports_filters_and_pagination(server: SmallServer) -> None
     assert ids(page_token=page.next_page_token) == ["pvc"]
     assert page.total == 4
     assert list(page.disks[2].instances) == ["i-1"]
+
+
+def test_max_attachments_cannot_be_lowered_below_the_attachments(server: SmallServer) -> None:
+    for instance in ("i-1", "i-2", "i-3"):
+        server.call("Cloud.Attach", instance=instance, disk="free", force=True)
+    for limit in (2, 4, 3):  # The disk starts with 2.
+        changed = server.call("Cloud.ChangeDisk", id="free", max_attachments=limit)
+        assert changed.max_attachments == limit
+    with pytest.raises(TooManyAttachments):
+        server.call("Cloud.ChangeDisk", id="free", max_attachments=2)
 
 
 def test_force_overrides_disk_in_use_and_zone_full_errors(server: SmallServer) -> None:
@@ -460,6 +494,27 @@ def test_list_attachments_filters_by_instance_and_disk(server: SmallServer) -> N
         listed(instance="i-1", disk="none")
     with pytest.raises(InstanceNotFound):
         listed(instance="none")
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields", "error"),
+    [
+        ("Release", {"disk": "typo"}, DiskNotFound),
+        ("RemoveNetworkInterface", {"instance": "i-1", "id": "typo"}, NetworkInterfaceNotFound),
+        ("ChangeCloudSettings", {"default_disk_type": "typo"}, DiskTypeNotFound),
+        (
+            "AddInstanceType",
+            {"instance_type": {"name": "new", "disk_types": {"typo": 1}}},
+            DiskTypeNotFound,
+        ),
+        ("ChangeInstanceType", {"name": "small", "disk_types": {"typo": 1}}, DiskTypeNotFound),
+    ],
+)
+def test_error_names_the_unknown_resource(
+    server: SmallServer, rpc: str, fields: dict[str, Any], error: type[Exception]
+) -> None:
+    with pytest.raises(error, match="'typo'"):
+        server.call(f"Cloud.{rpc}", **fields)
 
 
 def test_response_only_fields_are_rejected_in_requests(server: SmallServer) -> None:
