@@ -111,6 +111,18 @@ def test_partial_release_frees_the_oldest_calls_first(seed: int) -> None:
     assert race.order.index(4) > 0
 
 
+@pytest.mark.parametrize(("method", "name"), [("release", "b"), ("delete", "gate")])
+def test_calls_at_another_barrier_stay_held(method: str, name: str) -> None:
+    race = BarrierRace(0, fault("other", hold="c", times=1), GATE)
+
+    def control() -> None:
+        getattr(race.faults, method)(name)
+        assert (race.held("b"), race.held("c")) == (0, 1)
+        race.faults.release()
+
+    race.run(race.arrive(), race.arrive(), race.later(1, control))
+
+
 def test_unknown_barrier_error_lists_existing_barriers() -> None:
     race = BarrierRace(0, GATE)
     with pytest.raises(BarrierNotFound, match="barrier 'x' not found; existing: 'b'"):
@@ -252,6 +264,20 @@ def test_state_restore_racing_with_new_calls_leaves_no_call_blocked(seed: int) -
     assert set(race.outcomes) <= {"continued", "StateReplaced"}
 
 
+def test_call_fails_if_the_faults_are_replaced_just_before_it_blocks() -> None:
+    race = BarrierRace(0, GATE)
+    chosen = race.faults.choose(publish())
+    assert chosen is not None
+    race.faults.load([])
+
+    def wait() -> None:
+        with pytest.raises(InjectedFailure, match="were reset while fault 'gate'") as error:
+            chosen.wait(CallContext(race.runtime))
+        assert error.value.code == "UNAVAILABLE"
+
+    race.run(wait)
+
+
 # ------------------------------------------------------------------------------------------- delays
 
 
@@ -264,4 +290,19 @@ def test_delay_elapses_before_the_call_reaches_the_barrier() -> None:
         race.faults.release("b")
 
     race.run(race.arrive(), control)
+    assert race.runtime.now() == 5
+
+
+def test_delay_outlasts_a_release_and_the_removal_of_its_fault() -> None:
+    race = BarrierRace(0, fault(delay_seconds=5))
+    race.run(race.arrive(), race.later(1, race.faults.release), race.later(2, race.faults.clear))
+    assert race.runtime.now() == 5
+
+
+def test_delay_applies_if_its_fault_is_removed_just_before_the_call_blocks() -> None:
+    race = BarrierRace(0, fault(delay_seconds=5))
+    chosen = race.faults.choose(publish())
+    assert chosen is not None
+    race.faults.clear()
+    race.run(lambda: chosen.wait(CallContext(race.runtime)))
     assert race.runtime.now() == 5

@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from csi_spec import csi_pb2
+from mockdriver.faults.comparison import is_comparison
 from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
 from mockdriver.scenario.loader import loads
@@ -41,6 +43,11 @@ def test_faults_their_exports_and_filters_select_the_same_sizes(text, expected):
         assert driver.create("no-size").code == "OK"
         calls = CallFilter(request={SIZE: text}).matching(driver.driver.journal.entries())
         assert [call.code for call in calls] == ["OUT_OF_RANGE"] * len(expected)
+
+
+def test_an_upper_bound_includes_the_smallest_integer():
+    driver = failing({SIZE: "<0"})
+    assert driver.create("v", capacity_range={"required_bytes": -(2**63)}).code == "OUT_OF_RANGE"
 
 
 def test_a_string_field_is_still_matched_literally():
@@ -94,3 +101,14 @@ def test_a_malformed_or_impossible_comparison_is_rejected(text):
 def test_only_comparisons_that_exclude_each_other_are_contradictions(first, second, count):
     call_filter = CallFilter(request={SIZE: first, "capacityRange.requiredBytes": second})
     assert len(list(contradictions(call_filter.conditions))) == count
+
+
+def test_an_unset_oneof_does_not_contradict_another_field_of_its_message():
+    request = {"volume_capability.access_mode": "*", "volume_capability.access_type": ""}
+    assert not list(contradictions(CallFilter(request=request).conditions))
+
+
+def test_deprecated_is_comparison_rejects_a_plain_number():
+    field = csi_pb2.ListVolumesRequest.DESCRIPTOR.fields_by_name["max_entries"]
+    with pytest.warns(DeprecationWarning, match="is_comparison"):
+        assert not is_comparison(field, "3")

@@ -3,6 +3,7 @@
 import pytest
 
 from mockdriver.cloud import CallContext
+from mockdriver.faults.unused_keys import unused_keys
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.validation.errors import InvalidInput
 from tests.faults.calls import RPC, engine, make_fault, publish
@@ -31,6 +32,14 @@ def test_random_fault_delay_covers_its_range_and_depends_on_the_seed():
 
 def test_random_fault_delay_is_independent_of_the_probability_draw():
     assert max(latencies(max_delay_seconds=1, probability=0.3)) > 0.9
+
+
+def test_max_delay_can_equal_the_delay():
+    assert set(latencies(delay_seconds=2, max_delay_seconds=2, times=2)) == {2}
+
+
+def test_seed_of_a_random_delay_gets_no_warning():
+    assert not list(unused_keys(make_fault(rpc=RPC, max_delay_seconds=1, seed=1)))
 
 
 def test_max_delay_below_delay_is_rejected():

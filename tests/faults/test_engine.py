@@ -11,6 +11,7 @@ from mockdriver.faults.errors import (
     TooManyFaults,
 )
 from mockdriver.faults.fault_model import MAX_FAULTS
+from mockdriver.faults.unused_keys import unused_keys
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.validation.errors import InvalidInput
 from tests.faults.calls import (
@@ -46,6 +47,10 @@ def test_fault_node_id_matches_the_request_field_or_the_serving_node() -> None:
     assert triggered_fault(faults, rpc_call("NodeGetInfo", at_node="i-2")) == "node"
     assert triggered_fault(faults, rpc_call("NodeGetInfo", at_node="j-2")) is None
     assert triggered_fault(faults, rpc_call("NodeGetInfo")) is None
+
+
+def test_node_wildcard_does_not_match_a_call_without_a_node() -> None:
+    assert triggered_fault(engine(fault(node_id="*")), publish(node="")) is None
 
 
 def test_cloud_api_fault_matches_api_instance_and_disk() -> None:
@@ -107,6 +112,22 @@ def test_invalid_call_numbers_are_rejected(text: str) -> None:
     assert parse(text) is None
 
 
+@pytest.mark.parametrize(
+    ("earlier", "notices"),
+    [
+        ({}, 1),
+        ({"optional": True}, 0),
+        ({"enabled": False}, 0),
+        ({"calls": "2"}, 0),
+        ({"node_id": "i-1"}, 0),
+    ],
+)
+def test_calls_field_gets_a_notice_if_an_earlier_fault_takes_the_first_calls(
+    earlier: dict[str, object], notices: int
+) -> None:
+    assert len(list(unused_keys(fault(calls="2"), [fault("a", **earlier)]))) == notices
+
+
 def test_fault_probability_is_deterministic_for_a_seed() -> None:
     def triggered(seed: int, name: str = "a") -> list[int]:
         faults = engine(fault(name, probability=0.5, seed=seed))
@@ -149,6 +170,23 @@ def test_unknown_fault_error_lists_existing_faults() -> None:
     assert names(faults) == ["a", "b"]
 
 
+@pytest.mark.parametrize(("count", "end"), [(20, "'fault-20'$"), (22, "'fault-20' and 2 more$")])
+def test_unknown_fault_error_lists_at_most_twenty_faults(count: int, end: str) -> None:
+    with pytest.raises(FaultNotFound, match=end):
+        engine(*[fault()] * count).get("x")
+
+
+def test_each_fault_expires_alone_and_its_name_is_known_until_a_reset() -> None:
+    runtime = VirtualRuntime()
+    short, long = fault("short", lifetime_seconds=1), fault("long", lifetime_seconds=2)
+    faults = engine(short, long, fault("lasting"), runtime=runtime)
+    runtime.advance(1)
+    assert names(faults) == ["long", "lasting"]
+    assert "short" in faults.names()
+    faults.load([])
+    assert faults.names() == []
+
+
 def test_number_of_faults_is_limited() -> None:
     faults = engine(*[fault() for _ in range(MAX_FAULTS)])
     with pytest.raises(TooManyFaults, match=f"limit of {MAX_FAULTS} faults"):
@@ -181,10 +219,12 @@ def test_explain_gives_a_reason_for_each_fault() -> None:
     faults = engine(
         fault("off", enabled=False),
         fault("other rpc", rpc="Node*"),
+        fault("api", cloud_api="attach"),
         fault("lacking", rpc="*", request={"name": "*"}),
         fault("node", node_id="i-2"),
         fault("field", request={"volume_id": "x*"}),
         fault("empty", request={"volume_context.a": "b"}),
+        fault("flag", request={"volume_capability.mount.mount_flags[0]": "ro"}),
         fault("third", calls="3"),
         fault("done", times=1),
         fault("never", probability=1e-12),
@@ -195,6 +235,7 @@ def test_explain_gives_a_reason_for_each_fault() -> None:
     assert [(item.fault, item.acts, item.reason) for item in faults.explain(publish())] == [
         ("off", False, "the fault is disabled"),
         ("other rpc", False, "the fault matches only Node*"),
+        ("api", False, "the fault matches only attach"),
         (
             "lacking",
             False,
@@ -203,6 +244,7 @@ def test_explain_gives_a_reason_for_each_fault() -> None:
         ("node", False, "node_id is 'i-1', expected 'i-2'"),
         ("field", False, "volume_id is 'vol-1', expected 'x*'"),
         ("empty", False, "volume_context.a is not set, expected 'b'"),
+        ("flag", False, "volume_capability.mount.mount_flags[0] is not set, expected 'ro'"),
         ("third", False, "this is matching call 2; the fault has calls: 3"),
         ("done", False, "the fault has reached its limit of 1 call"),
         ("never", False, f"call 1 drew {draw(0, 1):.3f}; the fault triggers below 1e-12"),

@@ -113,11 +113,20 @@ def test_booleans_wrappers_and_timestamps_are_read_as_scalars() -> None:
         ("volume_capabilities[1000]", "expected a path such as volume_capabilities[0]"),
         ("parameters.", 'expected a path such as parameters["key"]'),
         ("parameters[type]", 'expected a path such as parameters["key"]'),
+        ('parameters["a"].key', 'expected a path such as parameters["a"]'),
+        ("secrets>", "secret fields"),
+        ("capacity_range.limit_bytes>", "its value can be a comparison"),
+        ("n" * MAX_PATH_CHARACTERS, "unknown CreateVolumeRequest field"),
         ("n" * (MAX_PATH_CHARACTERS + 1), f"at most {MAX_PATH_CHARACTERS} characters"),
     ],
 )
 def test_invalid_path_error_explains_what_is_allowed(path: str, problem: str) -> None:
     assert problem in str(parse(path, csi_pb2.CreateVolumeRequest.DESCRIPTOR).problem)
+
+
+@pytest.mark.parametrize("item", ["volume_capabilities[0]", 'parameters["parameters"]'])
+def test_suggested_path_has_no_second_subscript(item: str) -> None:
+    assert str(parse(f"{item}x", REQUEST.DESCRIPTOR).problem).endswith(f"such as {item}")
 
 
 # ---------------------------------------------------------------------------------- conditions
@@ -131,6 +140,7 @@ def test_invalid_path_error_explains_what_is_allowed(path: str, problem: str) ->
         ("capacity_range.required_bytes", "-5", True),
         ("volume_capabilities[0].access_mode.mode", "SINGLE_*", True),
         ("volume_capabilities[*].access_mode.mode", "MULTI_NODE_MULTI_WRITER", False),
+        ("volume_capabilities[0].access_mode.mode", "1", True),
         ("volume_capabilities[0].access_type", "mount", True),
         ("volume_content_source", "", True),
         ("volume_content_source", "*", False),
@@ -154,6 +164,8 @@ def test_condition_compares_field_values_as_strings(path: str, value: str, is_me
     [
         ("capacity_range.required_bytes", "big", "an integer"),
         ("capacity_range", "x", 'expected "*" (set)'),
+        ("capacity_range.required_bytes", ">5,<6", "that some number satisfies"),
+        ("volume_capabilities[0].mount.mount_flags", "ro", 'expected "*" (set)'),
         ("parameters", "fast", 'expected "*" (set)'),
         ("volume_capabilities[0].access_mode.mode", "SINGLE_NODE_WRITR", "did you mean"),
         ("volume_capabilities[0].access_type", "mounted", 'did you mean "mount"?'),
@@ -198,6 +210,7 @@ NODE = csi_pb2.ControllerGetNodeInfoResponse(
             {"published_volumes": [{"volume_id": "vol-1"}, {}, {"volume_id": "z"}]},
         ),
         ({"published_volumes[0].volume_id": None}, {"published_volumes": [{}]}),
+        ({"published_volumes[0]": None}, {"published_volumes": [{}]}),
         ({"accessible_topology": {}}, {"accessible_topology": {}}),
         (
             {
@@ -240,6 +253,7 @@ def test_override_clears_a_field_of_each_list_item(count):
     actual = apply_overrides(response, {"entries[*].status": None})
 
     assert actual == csi_pb2.ListVolumesResponse(entries=[entry] * count)
+    assert override_problem(parse("entries[*].status", response.DESCRIPTOR), None) is None
 
 
 def test_overriding_a_oneof_member_clears_the_other() -> None:

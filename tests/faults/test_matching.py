@@ -41,6 +41,11 @@ def test_every_csi_rpc_can_be_a_fault_target(rpc: str) -> None:
     assert targets(rpc=rpc) == {rpc}
 
 
+@pytest.mark.parametrize("pattern", ["Identity/*", "csi.v1.Identity*"])
+def test_rpc_pattern_can_name_a_service(pattern: str) -> None:
+    assert targets(rpc=pattern) == {"GetPluginInfo", "GetPluginCapabilities", "Probe"}
+
+
 def test_every_cloud_api_accepts_only_its_own_errors() -> None:
     assert set(CLOUD_FIELDS) == set(CLOUD_ERRORS) == set(API_NAMES)
     for api in API_NAMES:
@@ -88,6 +93,8 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
             "rpc: no RPC has",
         ),
         ({**GET_INFO, "reply": {"max_volume_per_node": 1}}, 'mean "max_volumes_per_node"?'),
+        ({"rpc": "CreateVolume", "reply": {"volume.content_source.type": {}}}, 'field "type"'),
+        ({"rpc": "Create*", "request": {"x": "y"}, "hold": "b"}, "unknown CreateVolumeRequest"),
         ({"rpc": "Probe"}, "fault: the fault has no action; set one of code, error, no_answer, "),
         (
             {**GET_INFO, "exit": 0, "no_answer": True},
@@ -140,6 +147,19 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
 def test_invalid_fault_is_rejected_with_a_reason(keys: dict[str, Any], problem: str) -> None:
     (line,) = problems(**keys)
     assert problem in line
+
+
+def test_fault_can_reach_each_size_limit() -> None:
+    request = {f"parameters.{n}": "*" for n in range(MAX_FIELDS - 1)}
+    request["name"] = "n" * MAX_PATTERN_CHARACTERS
+    message = "m" * MAX_HEADER_BYTES
+    assert problems(rpc="CreateVolume", request=request, code="ABORTED", message=message) == []
+
+
+def test_oversized_filter_is_rejected_only_for_its_size() -> None:
+    with pytest.raises(InvalidInput, match="at most") as error:
+        CallFilter(rpc="x" * (MAX_PATTERN_CHARACTERS + 1))
+    assert len(error.value.problems) == 1
 
 
 @pytest.mark.parametrize("when", [None, "before", "after"])

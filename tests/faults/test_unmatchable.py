@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from mockdriver.control.v1 import journal_pb2
+from mockdriver.faults.node_references import node_references
 from mockdriver.faults.unmatchable import unmatchable
 from mockdriver.journal.filters import CallFilter
 from mockdriver.play import play
@@ -96,7 +97,9 @@ def test_every_suggested_form_is_accepted_without_a_warning(seed):
 @pytest.mark.parametrize(
     ("rpc", "path", "value", "expected"),
     [
-        ("CreateVolume", SIZE, "", 'omitted required_bytes counts as "0"'),
+        ("CreateVolume", SIZE, "", 'omitted required_bytes counts as "0"; in a shell'),
+        ("CreateVolume", "volume_capabilities[0].access_mode.mode", "", 'counts as "UNKNOWN"'),
+        ("ControllerPublishVolume", "readonly", "y*", "none of the values: true, false"),
         ("ControllerPublishVolume", "readonly", "", 'counts as "false"'),
         ("CreateVolume", SIZE, "1*Gi", "matches no number"),
         ("CreateVolume", SIZE, ">1*", "matches no number"),
@@ -117,6 +120,7 @@ def test_other_conditions_that_cannot_match_get_a_warning(rpc, path, value, expe
         ('parameters["iops>"]', "3000"),
         ("parameters.csi.storage.k8s.io/pvc/name", "data"),
         ("capacity_range", ""),
+        ("volume_capabilities[0].access_type", ""),
         ("name", ""),
         ("volume_capabilities[0].access_mode.mode", "SINGLE_*"),
         ("volume_capabilities[0].access_mode.mode", "single_node_writer"),
@@ -124,6 +128,24 @@ def test_other_conditions_that_cannot_match_get_a_warning(rpc, path, value, expe
 )
 def test_ordinary_conditions_get_no_warning(path, value):
     assert complaint("CreateVolume", path, value) == ""
+
+
+@pytest.mark.parametrize(
+    ("fields", "count"),
+    [
+        ({"code": "UNAV*"}, 0),
+        ({"response": {"ready": ""}}, 0),
+        ({"rpc": "NotifyRegistrationStatus", "request": {"error": "*"}}, 0),
+        ({"response": {"capabilities[*].rpc.type": "STAGE_*"}}, 0),
+        ({"rpc": "Controller*", "response": {"capabilities[*].rpc.type": "STAGE_*"}}, 1),
+    ],
+)
+def test_filter_gets_a_warning_only_if_none_of_its_rpcs_can_match(fields, count):
+    assert len(list(unmatchable(journal_pb2.CallFilter(**fields)))) == count
+
+
+def test_blank_node_field_names_no_node():
+    assert not list(node_references(journal_pb2.CallFilter(request={"node_id": ""})))
 
 
 IOPS = {"rpc": "CreateVolume", "request": {"parameters.iops": ">3000"}}

@@ -1,5 +1,6 @@
 """The engine knows which faults never fired, across amendments and server restarts."""
 
+import pytest
 from pydantic import TypeAdapter
 
 from csi_spec import csi_pb2
@@ -53,6 +54,56 @@ def test_restarts_keep_the_verdict_until_a_new_period_starts():
     start(records)
     assert unfired(start(records), forget=True) == [("lost", True), ("idle", False)]
     assert unfired(start(records)) == [("fired", False), ("idle", False)]
+
+
+def test_restart_reports_an_added_fault_until_it_is_forgotten():
+    records = []
+    start(records).create(fault("lost"), owner="test")
+    engine = start(records)
+    assert unfired(engine, added_only=True) == [("lost", True)]
+
+    engine.forget_removed(lambda item: item.owner == "test")
+
+    assert unfired(start(records), added_only=True) == []
+
+
+def test_record_of_an_earlier_release_has_no_owners():
+    assert unfired(start(['{"unfired": [["old", "text"]]}']), added_only=True) == [("old", True)]
+
+
+def test_fault_of_a_reloaded_scenario_must_fire_again_even_after_a_restart():
+    records = []
+    engine = start(records)
+    assert fires(engine, "fired")
+
+    engine.load([fault("fired")])
+
+    assert ("fired", False) in unfired(start(records))
+
+
+def test_only_the_most_recently_removed_faults_are_reported(monkeypatch):
+    monkeypatch.setattr("mockdriver.faults.usage.MAX_REMOVED", 2)
+    engine = FaultEngine(VirtualRuntime(), map(fault, "abc"))
+    engine.clear()
+
+    assert unfired(engine) == [("b", True), ("c", True)]
+
+
+@pytest.mark.parametrize(("key", "target"), [("rpc", "Probe"), ("cloud_api", "attach")])
+def test_warning_names_the_target_of_the_fault(key, target):
+    engine = FaultEngine(VirtualRuntime(), [FaultModel(code="INTERNAL", **{key: target})])
+
+    assert f"on {target} never fired" in engine.check_unfired()[0].warning
+
+
+def test_disabled_fault_must_fire_only_if_it_was_ever_enabled():
+    engine = FaultEngine(VirtualRuntime(), [fault(name, enabled=False) for name in "abc"])
+
+    engine.enable("a", True)
+    engine.enable("a", False)
+    engine.amend(fault("b"))
+
+    assert unfired(engine) == [("a", False), ("b", False)]
 
 
 def test_only_the_first_firing_is_persisted():
