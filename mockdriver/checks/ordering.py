@@ -12,7 +12,6 @@ from mockdriver.cloud import InstanceState
 from mockdriver.driver import access, inline_volumes
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.stage_attachments import stage_attaches
 from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule, Violations
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
@@ -139,8 +138,10 @@ def second_node(call: Call, history: History, driver: DriverContext) -> Findings
 
 
 def attaching_stage(call: Call, history: History, driver: DriverContext) -> Findings:
-    """Apply the placement rules of ControllerPublishVolume to a stage that attaches the disk."""
-    if stage_attaches(driver, call.request.volume_id, call.node_id):
+    """Apply the placement rules of ControllerPublishVolume to a stage that takes its place."""
+    if driver.config.attach_on_stage and not history.steps.is_certain(
+        call.request.volume_id, Step(ATTACHED, call.node_id)
+    ):
         yield from topologies.accessibility(call, history, driver)
         for finding in second_node(call, history, driver):
             yield finding._replace(deviation=Deviation.UNCOORDINATED_STAGE)

@@ -18,18 +18,6 @@ from mockdriver.driver.node_metadata import NodeMetadata
 from mockdriver.request_errors import AttachmentChanged
 
 
-def stage_attaches(context: DriverContext, volume_id: str, node_id: str) -> bool:
-    """Return whether a stage attaches a volume. It leaves someone else's attachment as it is."""
-    if not context.config.attach_on_stage:
-        return False
-    existing = context.cloud.inspect(lambda store: store.attachments.get((volume_id, node_id)))
-    return (
-        existing is None
-        or existing.state in (AttachmentState.DETACHING, AttachmentState.BUSY)
-        or access.is_attached_by_node(existing.tags)
-    )
-
-
 class StageAttachments:
     def __init__(self, context: DriverContext, metadata: NodeMetadata) -> None:
         self._context = context
@@ -46,7 +34,7 @@ class StageAttachments:
         context, node_id = self._context, self._metadata.node_id()
         volume_id, capability = request.volume_id, request.volume_capability
         try:
-            if stage_attaches(context, volume_id, node_id):
+            if not self._is_attached_by_others(volume_id):
                 context.check_file_system_modes("volume_capability", [capability])
                 tags = access.stage_tags(capability.access_mode.mode)
                 attachments.attach(
@@ -68,6 +56,14 @@ class StageAttachments:
             attachments.detach(self._context, volume_id, node_id, caller)
         # Record this even if the disk was gone, because an earlier call may have timed out.
         self._context.client.record_write(node_id, volume_id, None)
+
+    def _is_attached_by_others(self, volume_id: str) -> bool:
+        existing = self._metadata.attachment(volume_id)
+        return (
+            existing is not None
+            and existing.state in (AttachmentState.ATTACHING, AttachmentState.ATTACHED)
+            and not access.is_attached_by_node(existing.tags)
+        )
 
     def _roll_back(self, volume_id: str, caller: RpcContext, cause: Exception) -> None:
         """Detach the disk of a failed stage, or else raise an error that is not final."""

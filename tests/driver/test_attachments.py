@@ -82,6 +82,16 @@ def test_second_attach(start, earlier, last, code, findings):
     assert code == "OK" or co.control("ListAttachments") == before
 
 
+def test_manual_attachment_does_not_hide_a_second_node(start):
+    co = start()
+    co.attach("shared")
+    co.control("Attach", instance="i-2", disk="shared")
+
+    co.attach("shared", "i-2")
+
+    assert co.findings() == ["second-node"]
+
+
 def test_multi_node_file_system_can_be_rejected(start):
     co = start({"reject_multi_node_file_systems": True})
 
@@ -100,7 +110,7 @@ def test_throttling_has_the_code_of_the_provider(start, mapping, code):
 
 
 def test_stuck_attach_is_given_up(start):
-    co = start(stuck_attach_timeout="5s")
+    co = start(stuck_attach_timeout="5s", read_lag="3s")
 
     assert [co.attach("a"), co.attach("b")] == ["OK", "INTERNAL"]
     assert co.listed() == ["a"]

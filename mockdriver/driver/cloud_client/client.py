@@ -266,7 +266,8 @@ class CloudClient:
             current = self._wait_for_transition(attachment, AttachmentState.DETACHING, caller)
             if current is not None and current.is_stuck:
                 with suppress(NotAttached):
-                    self.detach(current.disk, current.instance, caller)
+                    if self.detach(current.disk, current.instance, caller) is None:
+                        self.record_write(current.instance, current.disk, None)
                 raise AttachStuck(
                     f"disk {single_quoted(attachment.disk)} was stuck attaching to instance "
                     f"{single_quoted(attachment.instance)}, so the driver detached it"
