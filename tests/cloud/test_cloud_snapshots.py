@@ -39,6 +39,7 @@ def test_restore_includes_the_region_settings() -> None:
     snapshot = region.cloud.snapshot()
     other = Cloud(region.runtime, region="elsewhere", default_zone="z", zones_are_fixed=True)
     other.restore(snapshot)
+    assert other.settings.default_zone == "region-1a"
     assert other.core.store.region == region.cloud.core.store.region
     other.operator.add_instance(Instance("i-1", "a new zone"))
 

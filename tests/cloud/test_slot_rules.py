@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import AttachmentState, Instance, Transition, slots
+from mockdriver.cloud import AttachmentState, Instance, InstanceType, Transition, slots
 from mockdriver.cloud.errors import SlotsExhausted
 from tests.cloud.small_region import SmallRegion
 
@@ -68,6 +68,25 @@ def test_attached_disk_frees_its_slot_when_it_becomes_an_exempt_boot_disk() -> N
     region.attach_new(1)
     region.operator.change_disk("vol-1", lambda disk: replace(disk, boot=True))
     assert_free_slots(region, 1)
+
+
+@pytest.mark.parametrize(
+    ("interface_counts", "boot_disk_counts", "spare_slots"),
+    [(False, False, 1), (True, False, 0), (False, True, 0)],
+)
+def test_only_a_type_that_exempts_both_default_devices_can_start_one_disk_over_its_limit(
+    interface_counts: bool, boot_disk_counts: bool, spare_slots: int
+) -> None:
+    region = SmallRegion()
+    type_ = InstanceType(
+        "t", 1, first_interface_uses_slot=interface_counts, boot_disk_uses_slot=boot_disk_counts
+    )
+    region.operator.add_instance(Instance("i-1", "zone-a", "t"), new_type=type_)
+    assert_free_slots(region, 1)
+    for disk in region.add_disks(spare_slots):
+        region.operator.attach(disk, "i-1", is_declared=True)
+    with pytest.raises(SlotsExhausted):
+        region.operator.attach(region.add_fresh_disk(), "i-1", is_declared=True)
 
 
 def test_multi_attached_disk_uses_a_slot_on_each_instance() -> None:

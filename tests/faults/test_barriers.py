@@ -293,6 +293,14 @@ def test_delay_elapses_before_the_call_reaches_the_barrier() -> None:
     assert race.runtime.now() == 5
 
 
+def test_fault_without_a_delay_or_a_barrier_does_not_wait_for_anything() -> None:
+    race = BarrierRace(0, fault())
+    race.callers[1] = CallContext(race.runtime)
+    race.callers[1].cancel()  # Any wait would now raise CallerGone.
+    race.run(race.arrive(1))
+    assert race.outcomes == {"continued": 1}
+
+
 def test_delay_outlasts_a_release_and_the_removal_of_its_fault() -> None:
     race = BarrierRace(0, fault(delay_seconds=5))
     race.run(race.arrive(), race.later(1, race.faults.release), race.later(2, race.faults.clear))

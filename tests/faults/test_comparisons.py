@@ -96,6 +96,7 @@ def test_a_malformed_or_impossible_comparison_is_rejected(text):
         (">1Gi", "<=1Gi", 1),
         ("<1Gi", ">1Gi", 1),
         (">1Gi", "1Gi", 1),
+        (">1Gi", "", 1),
     ],
 )
 def test_only_comparisons_that_exclude_each_other_are_contradictions(first, second, count):
