@@ -11,6 +11,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.checks.optional.backoff import Backoff
+from mockdriver.checks.optional.pauses import Pauses
 from mockdriver.checks.steps import Call
 from mockdriver.runtime import VirtualRuntime
 from tests.driver.model_orchestrator import Client
@@ -217,6 +218,85 @@ def test_thousands_of_other_failing_requests_do_not_hide_a_loop():
             outage.end(outage.start(f"other-{outage.sequence}"), "NOT_FOUND")
 
     assert len(outage.check.suspicions()) == 1
+
+
+def summarize(seconds):
+    pauses = Pauses()
+    for item in seconds:
+        pauses.add(item)
+    return pauses
+
+
+@pytest.mark.parametrize(
+    ("loop", "no_loop"),
+    [
+        ([0.0039] * 3, [0.004] * 3),
+        ([0.49] * 10, [0.5] * 10),
+        ([1, 2] + [0] * 10, [1, 2] + [0] * 9),
+        ([0, 0, 0, 1, 0, 0, 0], [0, 0, 0, 1, 0, 0]),
+        ([0.1] * 8 + [0.2] * 2, [0.1] * 7 + [0.2] * 3),
+        ([0.1] * 19 + [0.07], [0.1] * 18 + [0.07]),
+        ([1, 2, 0.095] + [0.1] * 9, [1, 2, 0.085] + [0.1] * 9),
+        ([0.1] * 3 + [0.01] + [0.1] * 10, [0.1] * 2 + [0.01] + [0.1] * 10),
+    ],
+    ids=["immediate", "slow", "run", "bursts", "outliers", "late jitter", "after backoff", "cap"],
+)
+def test_thresholds_of_a_loop(loop, no_loop):
+    assert summarize(loop).is_loop()
+    assert not summarize(no_loop).is_loop()
+
+
+@pytest.mark.parametrize("seconds", [0, 0.1])
+def test_warning_becomes_final_at_the_twentieth_retry(seconds):
+    assert not summarize([seconds] * 19).is_long_loop()
+    assert summarize([seconds] * 20).is_long_loop()
+
+
+def failed_lookups(times):
+    outage = Outage()
+    for _ in range(times):
+        outage.end(outage.start("n1"), "UNAVAILABLE")
+    return outage
+
+
+def test_pause_ends_when_the_first_of_several_retries_begins():
+    outage = failed_lookups(3)
+    first = outage.start("n1")
+    outage.runtime.advance(0.1)
+    outage.start("n1")
+    outage.end(first, "UNAVAILABLE")
+
+    assert outage.check.suspicions()
+
+
+def test_call_that_arrived_before_the_failure_ends_no_pause():
+    outage = failed_lookups(2)
+    failing, queued = outage.start("n1"), outage.start("n1")
+    outage.end(failing, "UNAVAILABLE")
+    outage.check.start(queued)
+    outage.runtime.advance(0.1)
+    outage.end(outage.start("n1"), "UNAVAILABLE")
+
+    assert not outage.check.suspicions()
+
+
+def test_late_success_of_an_overlapping_call_is_no_backoff():
+    outage = failed_lookups(3)
+    failing, slow = outage.start("n1"), outage.start("n1")
+    outage.end(failing, "UNAVAILABLE")
+    outage.runtime.advance(0.1)
+    outage.end(slow, "OK")
+
+    assert outage.findings
+
+
+def test_loop_is_reported_while_the_clock_is_stopped(monkeypatch):
+    real_time = VirtualRuntime()
+    real_time.advance(60)
+    monkeypatch.setattr("mockdriver.checks.optional.backoff.WallRuntime", lambda: real_time)
+    monkeypatch.setattr(VirtualRuntime, "clock_is_stopped", lambda _: True)
+
+    assert failed_lookups(4).check.suspicions()
 
 
 # Through the driver

@@ -55,3 +55,33 @@ def test_leak_check_includes_a_call_in_flight_when_the_journal_was_cleared(co):
     verdict = co.control("Journal.ExpectNoLeaks")
     assert [leak.description for leak in verdict.leaks] == [verdict.problem]
     assert verdict.problem.endswith("created by call 1, CreateVolume")
+
+
+def fail_during_a_later_call(co, code, first, second):
+    """Start two calls, each an RPC and a function, and end them in the order of their starts."""
+    with ThreadPoolExecutor() as pool:
+        co.inject(first[0], hold="first", code=code)
+        failing = pool.submit(first[1])
+        co.control("Faults.WaitForHeld", barrier="first", timeout="1m")
+        with holding(co, *second):
+            co.state.faults.release("first")
+            assert failing.result().code == code
+
+
+def test_call_that_began_before_the_error_is_not_a_retry(co):
+    call = "ListVolumes", lambda: co.send("ListVolumes")
+
+    fail_during_a_later_call(co, "INVALID_ARGUMENT", call, call)
+
+    assert co.verdict().violations == {}
+
+
+def test_listing_that_began_before_a_timeout_does_not_resolve_it(co):
+    volume = co.volume_of(co.provision())
+    attach = "ControllerPublishVolume", lambda: co.step("ControllerPublishVolume", volume)
+    listing = "ListVolumes", lambda: co.send("ListVolumes")
+
+    fail_during_a_later_call(co, "DEADLINE_EXCEEDED", attach, listing)
+    co.send("DeleteVolume", volume_id=volume.id)
+
+    assert co.verdict().reported_warnings == {"delete-in-use": 1}

@@ -3,6 +3,7 @@
 import pytest
 
 from mockdriver.checks import origins
+from mockdriver.message_text import single_quoted
 from mockdriver.validation.errors import InvalidInput
 from tests.checks.orchestrator import Orchestrator
 from tests.driver.small_driver import assert_ok
@@ -36,6 +37,10 @@ def test_each_resource_is_a_leak_until_it_is_removed(co, tmp_path):
         ("staged", str(tmp_path)),
     ]
     assert co.leaks(ignore=["mount", "volume"]) == [expected[1], expected[4]]
+    assert co.check().leaks[2].description == (
+        f"mount of volume '{volume['volume_id']}' on node 'i-1' at {single_quoted(str(tmp_path))}: "
+        "created by call 3, NodeStageVolume"
+    )
 
     for rpc, fields in [
         ("DeleteSnapshot", {"snapshot_id": snapshot.snapshot.snapshot_id}),

@@ -211,12 +211,13 @@ def test_call_while_the_co_waits_for_another_is_reported(real_time_co, second):
     assert found(co) == {"concurrent-calls": 1}
 
 
-def test_retry_after_a_timeout_that_the_server_notices_late_is_not_concurrent(real_time_co):
+@pytest.mark.parametrize("change", [("active", False), ("seconds", 0)])
+def test_retry_after_a_timeout_that_the_server_notices_late_is_not_concurrent(real_time_co, change):
     co = real_time_co
     volume = volume_after(co)
     with held(co, "ControllerPublishVolume", volume) as peer:
         assert co.step("ControllerPublishVolume", volume).code == "ABORTED"
-        peer.active = False
+        setattr(peer, *change)
         assert found(co) == {}
 
     assert found(co) == {}
@@ -350,6 +351,16 @@ def test_no_expansion_is_skipped_if_the_co_gives_up_or_no_workload_needs_it(co):
     assert_ok(co.step("NodeUnpublishVolume", lose_expansion(co, *SETUP)))
     use(co, lose_expansion(co, *SETUP[:2], when="before"))
     use(co, lose_expansion(co, *SETUP[:2]), readonly=True)
+
+    assert found(co) == {}
+
+
+def test_expansion_that_was_canceled_before_it_began_is_not_lost(co):
+    volume, peer, rpc = volume_after(co, *SETUP[:2]), GrpcPeer(60), "ControllerExpandVolume"
+    peer.active = False
+    request = request_class(rpc)(volume_id=volume.id, capacity_range={"required_bytes": 2**32})
+    assert co.deliver(rpc, request, None, peer).code == "CANCELLED"
+    use(co, volume)
 
     assert found(co) == {}
 

@@ -98,6 +98,7 @@ def test_call_that_waited_during_a_crash_has_not_succeeded(
     co.control("Faults.CreateFault", fault=fault)
     co.send("ControllerPublishVolume", node_id="i-1", **use)
     co.resume(left[0])
+    assert [leak.acknowledged for leak in co.check().leaks] == [True, False]
     if is_retried:
         co.send("ControllerPublishVolume", node_id="i-1", **use)
     co.send("NodeStageVolume", staging_target_path=str(tmp_path), **use)
@@ -229,6 +230,14 @@ def test_new_row_needs_a_write_unless_its_table_is_inferred(name, needs_write):
     table["vol-1"] = 1
 
     assert stored.is_outdated_by() == needs_write
+
+
+def test_full_table_drops_the_least_recently_assigned_row():
+    table = BoundedDict[str, int](2)
+    for key in "abac":
+        table[key] = 1
+
+    assert list(table) == ["a", "c"]
 
 
 def test_names_of_the_stored_tables_do_not_change(tmp_path):
