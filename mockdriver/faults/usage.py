@@ -32,6 +32,7 @@ class Usage:
     from_scenario: bool = False
     owner: str = ""
     """The session that added the fault, if any."""
+    added_in: int = 0
     matched_in: int = -1
     """The last period in which the fault matched a call."""
     fired_in: int = -1
@@ -83,7 +84,7 @@ class UsageTracker:
         self._fired_from_scenario: set[str] = set()
 
     def track(self, fault: FaultModel) -> Usage:
-        return Usage(fault, next(self._numbers), fault.enabled)
+        return Usage(fault, next(self._numbers), fault.enabled, added_in=self.period)
 
     def start_period(self) -> None:
         self.period += 1
@@ -97,7 +98,9 @@ class UsageTracker:
             self._fired_from_scenario.add(usage.fault.name or "")
 
     def remember(self, removed: Usage) -> None:
-        if self._is_unfired(removed):
+        # A test may start with a reset, which removes the faults that the previous test added.
+        is_current = removed.from_scenario or removed.added_in == self.period
+        if is_current and self._is_unfired(removed):
             self._removed[removed] = None
             if len(self._removed) > MAX_REMOVED:
                 del self._removed[next(iter(self._removed))]

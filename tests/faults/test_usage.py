@@ -43,6 +43,19 @@ def test_faults_with_the_same_name_have_different_numbers():
     assert len({item.number for item in engine.check_unfired()}) == 2
 
 
+def test_removing_the_faults_of_the_previous_test_causes_no_warning():
+    engine = start([])
+    engine.create(fault("previous"))
+    assert fires(engine, "previous")
+    engine.check_unfired(forget=True)
+    engine.create(fault("current"))
+
+    for name in ("previous", "current", "idle"):
+        engine.delete(name)
+
+    assert unfired(engine) == [("current", True), ("idle", True), ("fired", False)]
+
+
 def test_restarts_keep_the_verdict_until_a_new_period_starts():
     records = []
     engine = start(records)
