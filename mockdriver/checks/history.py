@@ -81,6 +81,7 @@ class History:
 
     def __init__(self, context: DriverContext, journal: Journal, origins: Origins) -> None:
         self._cloud = context.cloud
+        self._mounts = context.mounts
         self._origins = origins
         self.capabilities = ToldCapabilities(context.config.capabilities)
         self.reports_published_volumes = context.config.report_published_volumes
@@ -322,7 +323,10 @@ class History:
         unexpanded = self._volume(volume_id).unexpanded
         if unexpanded is not None and not call.request.readonly:
             step = step_of(call)
-            if not self.steps.belief(volume_id, step).done:
+            # The access mode or the attachment can also make a target read-only.
+            target = self._mounts.of_node(call.node_id).published.get(step.path)
+            is_writable = target is None or target.use.writable
+            if is_writable and not self.steps.belief(volume_id, step).done:
                 unexpanded.add(step)
 
     def _unpublished(self, call: Call, response: Any) -> None:

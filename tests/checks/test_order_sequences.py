@@ -209,8 +209,17 @@ def test_node_expansion_is_limited_to_the_size_that_the_co_was_told(co):
 def test_skipped_node_expansion_is_reported_once_for_each_new_writable_target(co):
     larger = EXPAND.using(capacity_range=sized(4 * GIB))
     assert co.play(EXPAND, *SETUP, larger, UNPUBLISH, UNPUBLISH) == ["node-expansion"]
+    assert co.play(*SETUP, EXPAND, PUBLISH, UNPUBLISH) == []
     assert co.play(EXPAND, *SETUP, UNPUBLISH.using(target_path=path("other"))) == []
-    assert co.play(EXPAND, ATTACH, STAGE, PUBLISH.using(readonly=True), UNPUBLISH) == []
+
+
+def test_read_only_target_needs_no_node_expansion(co):
+    reader = capability(Mode.SINGLE_NODE_READER_ONLY)
+    setup = [call.using(volume_capability=reader) for call in SETUP]
+    assert co.play(EXPAND, *setup, UNPUBLISH) == []
+    assert co.play(EXPAND, ATTACH.using(readonly=True), STAGE, PUBLISH, UNPUBLISH) == []
+    assert co.play(EXPAND, ATTACH, STAGE, PUBLISH.using(readonly=True).faked(), UNPUBLISH) == []
+    assert co.play(EXPAND, ATTACH, STAGE, PUBLISH.faked(), UNPUBLISH) == ["node-expansion"]
 
 
 def test_node_expansion_is_due_only_if_it_is_required_and_possible(co):
