@@ -407,18 +407,14 @@ class Steps:
     def _actual(
         self, volume_id: str, node_id: str, *, attachments: bool
     ) -> dict[Step, Mapping[str, str]]:
-        """Return the driver's attachments with their tags, or its mounts, on one node or on all."""
+        """Return all CSI attachments with their tags, or the mounts on one node or on all."""
         if attachments:
             with self._cloud.core as store:
-                found = (
-                    [store.attachments.get((volume_id, node_id))]
-                    if node_id
-                    else store.attachments_of(volume_id)
-                )
+                found = store.attachments_of(volume_id)
             return {
                 Step(ATTACHED, item.instance): access.known_access(item.tags)
                 for item in found
-                if item is not None and not access.is_out_of_band(item.tags)
+                if not access.is_out_of_band(item.tags)
             }
         steps: list[Step] = []
         for node in [node_id] if node_id else self._mounts.nodes_using(volume_id):
