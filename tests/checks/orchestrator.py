@@ -37,7 +37,7 @@ class RestartingOrchestrator(Orchestrator):
     def resume(self, path):
         self.control_server = PersistedServer(path, SCENARIO)
         self.state = self.control_server.server.state
-        self.driver = self.state.driver
+        self.driver, self.checks = self.state.driver, self.state.checks
 
     def kill_and_restart(self):
         left = self.control_server.crash()
