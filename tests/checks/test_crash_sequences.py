@@ -184,7 +184,7 @@ def test_leak_is_acknowledged_once_any_call_for_it_has_returned_ok(co):
 
 def test_attachment_is_acknowledged_with_the_stage_that_made_it(co):
     co.driver = {"attach_on_stage": True}
-    assert acknowledged(co, STAGE) == [True, True]
+    assert acknowledged(co, CREATE, STAGE) == [True] * 3
     assert acknowledged(co, STAGE, ADMIN_DETACH, STAGE.times_out("after"), CRASH) == [True, False]
 
 

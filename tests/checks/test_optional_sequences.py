@@ -4,6 +4,8 @@ import shutil
 
 import pytest
 
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.mounts.directory_targets import DirectoryTargets
 from tests.checks.sequences import (
     ADMIN_ATTACH,
     ADMIN_DELETE,
@@ -14,6 +16,7 @@ from tests.checks.sequences import (
     DETACH,
     EXPAND,
     FILL_NODE,
+    GET,
     LIST,
     LOOK_UP,
     NO_SLOT,
@@ -149,6 +152,11 @@ def test_message_has_no_formula_for_a_higher_limit_from_node_get_info(co):
     assert co.message().endswith("a limit of 1")
 
 
+def test_disk_is_deducted_once_the_co_has_seen_that_its_own_attach_failed(co):
+    foreign = ATTACH.times_out(), GET, ADMIN_ATTACH, LOOK_UP
+    assert co.play(*foreign, ATTACH.of("w"), NO_SLOT.of("x")) == ["over-limit"]
+
+
 def test_disk_that_replaced_a_deducted_one_is_not_deducted(co):
     swap = ADMIN_ATTACH, LOOK_UP, ADMIN_DETACH, TAKE_SLOT, LOOK_UP
     assert co.play(*swap, ATTACH.of("w"), NO_SLOT.of("x")) == []
@@ -199,3 +207,8 @@ def test_co_may_remove_a_target_after_a_final_error_and_publish_again(co):
 def test_removed_target_counts_only_for_the_volume_that_was_published_there(co):
     other = PUBLISH.of("w").using(target_path=path("v-pod")).faked()
     assert co.play(*SETUP, other, remove_target, other).count("removed-target") == 1
+
+
+def test_target_on_the_file_system_of_an_agent_is_not_checked(co, monkeypatch):
+    monkeypatch.setattr(RpcContext, "targets", DirectoryTargets())
+    assert co.play(*SETUP, remove_target, UNPUBLISH) == []
