@@ -125,7 +125,7 @@ def _run(
     ):
         file = environment.directory / "scenario.yaml"
         file.write_text(scenario.text, encoding="utf-8")
-        with testing.start(file) as initial_state:
+        with testing.start(file, strict=False) as initial_state:
             create_published_volumes(
                 cluster.api, initial_state.control, environment.driver_name, names
             )

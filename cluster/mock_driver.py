@@ -51,7 +51,7 @@ class MockDriver:
         before a restart, use the attribute `calls`, which reads the journal file.
         """
         if self._control is None:
-            self._control = ControlClient(self.socket)
+            self._control = ControlClient(self.socket, strict=False)
         return self._control
 
     def close_control(self) -> None:

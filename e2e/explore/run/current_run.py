@@ -192,5 +192,5 @@ def connect() -> Api:
 @contextmanager
 def current_run(namespace: str) -> Iterator[CurrentRun]:
     """Connect to the cluster and the driver that the environment variables name."""
-    with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"]) as control:
+    with ControlClient(os.environ["MOCKDRIVER_ENDPOINT"], strict=False) as control:
         yield CurrentRun(connect(), control, namespace)
