@@ -10,6 +10,7 @@ import pytest
 
 from cluster.programs import ATTACHER_VARIABLE
 from e2e.explore.run.patience import PATIENCE_VARIABLE
+from e2e.kep_6011.attacher.assumptions import FLAGS_AND_RBAC
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from tools.bootstrap import ROOT
 
@@ -51,4 +52,5 @@ def test_attacher_that_registers_no_node_stops_the_run(set_up, tmp_path):
     assert result.returncode == 1
     for text in ("cannot register any node", "last value", "driverRegistrations", "nothing to do"):
         assert text in result.stdout
+    assert FLAGS_AND_RBAC in result.stdout
     assert " 1 error in " in result.stdout

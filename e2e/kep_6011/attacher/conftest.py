@@ -7,6 +7,7 @@ import pytest
 
 from cluster.processes import UnexpectedExit
 from e2e.kep_6011.attacher import results
+from e2e.kep_6011.attacher.assumptions import FLAGS_AND_RBAC, NOTE_PREFIX
 from e2e.kep_6011.attacher.harness import Harness
 from e2e.kep_6011.attacher.mutations import MUTATIONS, Mutation
 from e2e.reporting import environment_sections
@@ -65,12 +66,14 @@ def pytest_runtest_call(item):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item):
+def pytest_runtest_makereport(item, call):
     report = yield
     requirement = results.Requirement(item.module.__doc__, item.originalname, item.obj.__doc__)
     report.user_properties.append((results.REQUIREMENT, tuple(requirement)))
     if report.failed and report.when == "call":
-        report.sections.insert(0, ("KEP-6011 requirement", requirement.text))
+        notes = getattr(call.excinfo.value, "__notes__", [])
+        report.user_properties.append((results.ASSUMPTION, " ".join(notes)))
+        report.sections.insert(0, ("requirement", "\n".join([requirement.text, *notes])))
     return report
 
 
@@ -105,7 +108,7 @@ def working_attacher(cluster, run, request):
     with attacher_environment(cluster, run) as environment:
         kep = Harness(cluster, environment)
         node = kep.pending_node()
-        attacher = kep.start_attacher()
+        attacher = kep.start_attacher("--retry-interval-start=1s", "--retry-interval-max=5m")
         try:
             # The updates let an attacher through that only overlooks nodes at startup.
             kep.wait("the driver in spec.drivers", lambda: touched_entry(kep, node))
@@ -114,7 +117,8 @@ def working_attacher(cluster, run, request):
             sections = [("error", str(error)), *environment_sections(environment)]
     request.session.shouldfail = reason = f"{attacher.name} cannot register any node"
     details = "".join(f"\n\n{title}:\n{text}" for title, text in sections)
-    pytest.fail(f"{reason}. See docs/kubernetes/test-an-attacher.md.{details}", pytrace=False)
+    advice = f"{NOTE_PREFIX}{FLAGS_AND_RBAC}. See docs/kubernetes/test-an-attacher.md."
+    pytest.fail(f"{reason}. {advice}{details}", pytrace=False)
 
 
 def touched_entry(kep, node):

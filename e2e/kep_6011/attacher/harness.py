@@ -16,6 +16,7 @@ from cluster.sidecars import Sidecar
 from cluster.users import SIDECAR_RULES, without_verbs
 from cluster.waiting import WaitTimeout
 from e2e.explore.run.patience import PATIENCE_VARIABLE, slowdown
+from e2e.kep_6011.attacher.assumptions import LOOKUP_TIMEOUT, assuming
 from e2e.kep_6011.attacher.scripted_node import ABSENT, Count, ScriptedNode
 from mockdriver.client import Call
 from mockdriver.client.faults import Held
@@ -34,6 +35,7 @@ cloud:
 LOOKUP: Final = "ControllerGetNodeInfo"
 PUBLISH = "ControllerPublishVolume"
 UNPUBLISH = "ControllerUnpublishVolume"
+RESOURCE_EXHAUSTED = 8
 OTHER_DRIVER = "another.csi.example.com"
 
 PERIOD = 10
@@ -47,6 +49,7 @@ MAX_QUICK_RETRIES = 25
 
 _ATTACHER = "csi-attacher"
 _PATIENCE_SECONDS = 30  # The KEP's objective for a registration.
+_LOOKUP_TIMEOUT_SECONDS = 60  # The default of external-attacher's --node-timeout.
 _QUIET_SECONDS = 2
 _POLL_SECONDS = 0.2
 
@@ -182,6 +185,12 @@ class Harness:
 
     def wait_for_lookup(self, node: ScriptedNode) -> None:
         self.wait(f"a lookup of {node.instance}", lambda: self.lookups(node))
+
+    def wait_for_lookup_timeout(self) -> None:
+        """Wait until the attacher gives up on a held lookup. No other lookup may have failed."""
+        failed = self.calls(LOOKUP, code="!OK")
+        with assuming(LOOKUP_TIMEOUT):
+            self.wait("the lookup to time out", failed.list, extra_seconds=_LOOKUP_TIMEOUT_SECONDS)
 
     def wait_until_held(self, barrier: Held) -> None:
         self.wait("a call at the barrier", lambda: barrier.count)

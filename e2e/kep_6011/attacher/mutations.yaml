@@ -209,6 +209,25 @@ refreshes-labels:
 schedules-only-own-entries:
   fails: [test_preserved_entry]
   edits: {work_queue: {"elif node.timer is None:": "elif False:"}}
+# Server-side apply cannot remove a field that another manager wrote.
+keeps-count-of-kubelet:
+  fails: ["test_preserved_count[unset]"]
+  edits:
+    reconciler:
+      "self._kubernetes.patch(CSI_NODES, csinode, patch)": &server-side-apply >-
+        self._kubernetes._request("PATCH", CSI_NODES, csinode["metadata"]["name"],
+        headers={"Content-Type": "application/apply-patch+yaml"},
+        params={"fieldManager": "attacher", "force": "true"},
+        json={"apiVersion": CSI_NODES.version, "kind": "CSINode",
+        "metadata": {key: csinode["metadata"][key] for key in ("name", "uid", "resourceVersion")},
+        "spec": {"drivers": [{key: value for key, value in entry.items() if value}]}})
+applies-without-force:
+  fails: ["test_preserved_count[raised]", "test_preserved_count[zero]"]
+  edits:
+    reconciler:
+      "self._kubernetes.patch(CSI_NODES, csinode, patch)": *server-side-apply
+      '"force": "true"': '"force": "false"'
+    work_queue: {"name, reason)": "name, reason); return None"}
 refreshes-traditional-nodes:
   fails: [test_no_registration, test_recreated_without_attach]
   edits: {reconciler: {".get(field) or []": '.get(field) or csinode["spec"].get("drivers") or []'}}
@@ -218,6 +237,30 @@ keeps-period:
 keeps-first-period:
   fails: [test_new_period_value]
   edits: {work_queue: {"seconds != self._period": "bool(seconds) != bool(self._period)"}}
+
+# Other triggers after a failure
+
+failure-stops-periodic-refresh:
+  fails: [test_periodic_refresh_recovers]
+  edits:
+    work_queue:
+      <<: &remember-failure
+        "self._random = random": "self._random = random; self._failed = False"
+        "name, reason)": "name, reason); self._failed = True"
+        "name, error)": "name, error); self._failed = True"
+      "if self._period:": "if self._period and not self._failed:"
+failure-stops-reactive-refresh:
+  fails: [test_reactive_refresh_recovers]
+  edits:
+    work_queue:
+      <<: *remember-failure
+      "if node.refresh_due:": "if node.refresh_due and not self._failed:"
+failure-stops-registration:
+  fails: [test_registration_recovers]
+  edits:
+    work_queue:
+      <<: *remember-failure
+      "if pending:": "if pending and self._failed: node.cancel_timer()\n        elif pending:"
 
 # Choices that the KEP allows. Every test must pass with them.
 
@@ -247,17 +290,14 @@ lawful-update:
       '"count": 1': '"action": "Lookup"'
 
 # The choices of upstream's attacher: server-side apply, CSINodeRegistered, a jitter of 4%, retried
-# refreshes, no new lookup after a conflict until the next event, and nodes spread evenly.
+# refreshes, no new lookup after a conflict until the next event, nodes spread evenly, and a lookup
+# timeout of one minute. Unlike upstream, it removes a count with a merge patch.
 lawful-apply:
   edits:
+    csi_plugin: {"timeout=self._timeout": timeout=60}
     reconciler:
-      "self._kubernetes.patch(CSI_NODES, csinode, patch)": >-
-        self._kubernetes._request("PATCH", CSI_NODES, csinode["metadata"]["name"],
-        headers={"Content-Type": "application/apply-patch+yaml"},
-        params={"fieldManager": "attacher", "force": "true"},
-        json={"apiVersion": CSI_NODES.version, "kind": "CSINode",
-        "metadata": {key: csinode["metadata"][key] for key in ("name", "uid", "resourceVersion")},
-        "spec": {"drivers": [{key: value for key, value in entry.items() if value}]}})
+      "self._kubernetes.patch(CSI_NODES, csinode, patch)": *server-side-apply
+      "if value}]}})": 'if value}]}}) if entry["allocatable"] else await self._kubernetes.patch(CSI_NODES, csinode, patch)'
     events: {'"CSINodeInfoUpdated"': '"CSINodeInfoUpdated" if csinode["spec"].get("drivers") else "CSINodeRegistered"'}
     work_queue:
       "1 - _JITTER, 1 + _JITTER": "1, 1.04"

@@ -12,6 +12,8 @@ import pytest
 REQUIREMENT = "requirement"
 CAUGHT = "caught"
 """The property of a report that holds the failure with which a test caught a mutation."""
+ASSUMPTION = "assumption"
+"""The property of a report that names the assumption on which its failure rests."""
 
 _MAX_FAILURE_LENGTH = 160
 
@@ -23,7 +25,7 @@ class Requirement(NamedTuple):
 
 
 def table(reports: Iterable[pytest.TestReport]) -> list[str]:
-    """Return a line for each topic, for each requirement, and for each mutation that was caught."""
+    """Return a line for each topic, requirement, assumption of a failure, and caught mutation."""
     grouped = defaultdict(list)
     for report in reports:
         if fields := _property(report, REQUIREMENT):
@@ -35,6 +37,8 @@ def table(reports: Iterable[pytest.TestReport]) -> list[str]:
         lines.append(topic)
         for item in requirements:
             lines.append(f"  {_result(grouped[item]):7}  {item.test:{width}}  {item.text}")
+            assumptions = {_property(report, ASSUMPTION) for report in grouped[item]}
+            lines += [f"{'':13}{text}" for text in sorted(filter(None, assumptions))]
             lines += [
                 f"{'':13}caught [{report.nodeid.partition('[')[2]}: {failure[:_MAX_FAILURE_LENGTH]}"
                 for report in grouped[item]

@@ -6,6 +6,7 @@ import pytest
 
 from cluster.objects.kinds import VOLUME
 from cluster.objects.volumes import persistent_volume, volume_attachment
+from e2e.kep_6011.attacher.assumptions import OWN_ATTACHMENTS, assuming
 from e2e.kep_6011.attacher.harness import LOOKUP, OTHER_DRIVER, PERIOD
 from e2e.kep_6011.attacher.scripted_node import ABSENT
 
@@ -87,6 +88,7 @@ def test_huge_limit(kep):
         assert count in (2**31 - 1, None)
 
 
+@assuming(OWN_ATTACHMENTS)
 def test_other_node(kep):
     """A VolumeAttachment for another node does not make a volume CSI-managed."""
     kep.start_attacher()
@@ -96,6 +98,7 @@ def test_other_node(kep):
     assert first_count(kep, kep.new_node(), published_volumes=["boot-2", "vol-1"]) == 2
 
 
+@assuming(OWN_ATTACHMENTS)
 def test_other_attacher(kep, namespace, request):
     """Another driver's VolumeAttachment with the same volume ID does not either."""
     node, volume = kep.new_node(), namespace.volume_name("foreign")

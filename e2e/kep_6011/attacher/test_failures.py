@@ -5,6 +5,7 @@ from itertools import pairwise
 
 import pytest
 
+from e2e.kep_6011.attacher.assumptions import RETRY_DELAYS, assuming
 from e2e.kep_6011.attacher.harness import LOOKUP, MAX_QUICK_RETRIES
 from e2e.kep_6011.attacher.scripted_node import ABSENT
 
@@ -47,6 +48,7 @@ def test_no_publish_unpublish(kep):
     kep.wait("an Event about the capability", node.failure_events)
 
 
+@assuming(RETRY_DELAYS)
 def test_retry(kep):
     """A failed lookup is retried, also after a final status code such as NOT_FOUND."""
     # CSI forbids a plain retry after UNIMPLEMENTED, INVALID_ARGUMENT and credential errors.
@@ -61,6 +63,7 @@ def test_retry(kep):
         kep.expect_counts(node, 3)
 
 
+@assuming(RETRY_DELAYS)
 def test_long_outage(kep):
     """Retries do not give up, and do not block other nodes."""
     node = kep.pending_node()
@@ -91,7 +94,10 @@ def test_backoff(kep):
         # A shorter delay may come from a watch event. The last one is still running.
         return any(delay > 0.4 and delays[-1] > 3 * delay for delay in delays[:-1])
 
-    kep.wait("a delay three times as long as an earlier one", delays, has_grown, extra_seconds=40)
+    with assuming(RETRY_DELAYS):
+        kep.wait(
+            "a delay three times as long as an earlier one", delays, has_grown, extra_seconds=40
+        )
 
 
 def test_label_collision(kep):
@@ -109,8 +115,9 @@ def test_label_collision(kep):
     for node, (key, value) in nodes.items():
         assert (node.labels()[key], node.count()) == (value, ABSENT)
         node.label(key, None)
-    for node in nodes:
-        kep.expect_counts(node, 3)
+    with assuming(RETRY_DELAYS):
+        for node in nodes:
+            kep.expect_counts(node, 3)
 
 
 @pytest.mark.parametrize("resource", ["nodes", "csinodes"])
@@ -125,7 +132,8 @@ def test_failed_write(kep, resource):
         assert node.success_events() == []
         assert len(kep.lookups(node)) <= MAX_QUICK_RETRIES
 
-    kep.expect_counts(node, 3)
+    with assuming(RETRY_DELAYS):
+        kep.expect_counts(node, 3)
     assert node.labels().get(kep.zone_key) == "a"
 
 
@@ -136,4 +144,7 @@ def test_hung_registration(kep):
 
     kep.start_attacher(timeout="3s")
 
-    kep.expect_counts(node, 3)
+    kep.wait_for_lookup(node)
+    kep.wait_for_lookup_timeout()
+    with assuming(RETRY_DELAYS):
+        kep.expect_counts(node, 3)

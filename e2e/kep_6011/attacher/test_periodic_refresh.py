@@ -6,6 +6,7 @@ from itertools import pairwise
 import pytest
 
 from cluster.objects.kinds import CSI_DRIVER
+from e2e.kep_6011.attacher.assumptions import LIVE_PERIOD, assuming
 from e2e.kep_6011.attacher.harness import (
     LONG_PERIOD,
     LONGEST_INTERVAL,
@@ -128,6 +129,22 @@ def test_preserved_entry(kep):
     kep.expect_counts(node, 3, 2)
 
 
+@pytest.mark.parametrize(
+    ("limit", "count"), [(9, 8), (1, 0), (0, None)], ids=["raised", "zero", "unset"]
+)
+def test_preserved_count(kep, limit, count):
+    """A refresh can change or unset a count that the kubelet wrote. The entry's keys stay."""
+    kep.create_csi_driver(PERIOD)
+    node = kep.upgraded_node()
+    keys = sorted(node.entry()["topologyKeys"])
+    kep.faults.add(LOOKUP, reply={"max_volumes_per_node": limit})
+
+    kep.start_attacher()
+
+    kep.expect_counts(node, 3, count)
+    assert sorted(node.entry()["topologyKeys"]) == keys
+
+
 def test_failed_periodic_refresh(kep):
     """A failed refresh keeps the entry, emits an Event, and does not end the refreshes."""
     kep.create_csi_driver(PERIOD)
@@ -169,6 +186,7 @@ def test_no_registration(kep):
 
 
 @pytest.mark.parametrize("change", ["updated", "recreated"])
+@assuming(LIVE_PERIOD)
 def test_period_changes(kep, namespace, change):
     """Refreshes stop when the CSIDriver loses its period, and start when it gets one."""
 
@@ -195,6 +213,7 @@ def test_period_changes(kep, namespace, change):
     kep.expect_counts(node, 3, 2)
 
 
+@assuming(LIVE_PERIOD)
 def test_new_period_value(kep, namespace):
     """A period that changes from one value to another takes effect."""
     kep.create_csi_driver(PERIOD)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from e2e.kep_6011.attacher.assumptions import CONCURRENT_ATTACHES, assuming
 from e2e.kep_6011.attacher.harness import LOOKUP, PERIOD, PUBLISH, UNPUBLISH
 
 
@@ -37,7 +38,8 @@ def test_uncertain_attach(kep, fault):
     kep.start_attach("vol-1", node)
     kep.wait("the attach", lambda: publish.acted)
 
-    hold_lookup(kep).release()
+    with assuming(CONCURRENT_ATTACHES):
+        hold_lookup(kep).release()
 
     kep.expect_counts(node, 3, 2)
 
@@ -66,7 +68,8 @@ def test_attach_during_lookup(kep, fault):
     lookup = hold_lookup(kep)
 
     kep.start_attach("vol-1", node)
-    kep.wait("the attach", lambda: publish.acted)
+    with assuming(CONCURRENT_ATTACHES):
+        kep.wait("the attach", lambda: publish.acted)
 
     assert_managed(kep, node, lookup)
 
@@ -77,7 +80,8 @@ def test_detach_during_lookup(kep):
     attachment = kep.attach("vol-1", node)
     lookup = hold_lookup(kep)
 
-    kep.detach(attachment)
+    with assuming(CONCURRENT_ATTACHES):
+        kep.detach(attachment)
 
     assert_managed(kep, node, lookup)
 
@@ -86,12 +90,13 @@ def test_detach_began_earlier(kep):
     """A volume whose detach begins before the lookup and ends during it is CSI-managed."""
     node = refreshed_node(kep)
     attachment = kep.attach("vol-1", node)
-    with kep.faults.hold(UNPUBLISH) as unpublish:
+    with kep.faults.hold(UNPUBLISH) as unpublish, assuming(CONCURRENT_ATTACHES):
         kep.start_detach(attachment)
         kep.wait_until_held(unpublish)
         lookup = hold_lookup(kep)
 
-    kep.detach(attachment)
+    with assuming(CONCURRENT_ATTACHES):
+        kep.detach(attachment)
 
     assert_managed(kep, node, lookup)
 
@@ -103,8 +108,9 @@ def test_attach_and_detach(kep):
     kep.pending_node()  # Another node's lookup must not end the recording.
     kep.pause()
 
-    kep.detach(kep.attach("vol-1", node))
-    kep.detach(kep.attach("vol-2", node))
+    with assuming(CONCURRENT_ATTACHES):
+        kep.detach(kep.attach("vol-1", node))
+        kep.detach(kep.attach("vol-2", node))
 
     assert_managed(kep, node, lookup)
 
@@ -119,10 +125,10 @@ def test_overlapping_lookups(kep):
     kep.wait_until_held(lookup)
     exhausted = kep.faults.add(PUBLISH, code="RESOURCE_EXHAUSTED", times=1)
     kep.start_attach("vol-2", node)
-    kep.wait("the failed attach", lambda: exhausted.acted)
-    kep.pause()
-
-    kep.attach("vol-1", node)
+    with assuming(CONCURRENT_ATTACHES):
+        kep.wait("the failed attach", lambda: exhausted.acted)
+        kep.pause()
+        kep.attach("vol-1", node)
     # Had the reactive lookup seen this disk, its write would make the held result obsolete.
     kep.cloud.attach("i-1", "manual")
 
@@ -134,8 +140,9 @@ def test_recording_ends(kep):
     node = refreshed_node(kep)
     with kep.faults.hold(LOOKUP) as lookup:
         kep.wait_until_held(lookup)
-        kep.start_detach(kep.attach("vol-1", node))  # Its PersistentVolume stays.
-        kep.wait("the detach", kep.calls(UNPUBLISH, code="OK").list)
+        with assuming(CONCURRENT_ATTACHES):
+            kep.start_detach(kep.attach("vol-1", node))  # Its PersistentVolume stays.
+            kep.wait("the detach", kep.calls(UNPUBLISH, code="OK").list)
         kep.cloud.attach("i-1", "vol-1")
 
     kep.wait_for_count(node, 2)

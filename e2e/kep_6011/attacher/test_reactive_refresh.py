@@ -5,9 +5,7 @@ import pytest
 from cluster.api import revision
 from cluster.objects.kinds import CSI_DRIVER
 from cluster.objects.volumes import csi_driver
-from e2e.kep_6011.attacher.harness import LONG_PERIOD, LOOKUP, PERIOD, PUBLISH
-
-RESOURCE_EXHAUSTED = 8
+from e2e.kep_6011.attacher.harness import LONG_PERIOD, LOOKUP, PERIOD, PUBLISH, RESOURCE_EXHAUSTED
 
 
 def test_refresh_before_error(kep):
@@ -67,8 +65,12 @@ def test_failed_reactive_refresh(kep, fault):
     node = kep.registered_node()
     kep.fill(node)
 
-    with kep.faults.add(LOOKUP, **fault):
-        kep.wait_for_error_code(kep.start_attach("vol-1", node), RESOURCE_EXHAUSTED)
+    with kep.faults.add(LOOKUP, **fault) as failing:
+        attachment = kep.start_attach("vol-1", node)
+        kep.wait("a refresh", lambda: failing.acted)
+        if "hold" in fault:
+            kep.wait_for_lookup_timeout()
+        kep.wait_for_error_code(attachment, RESOURCE_EXHAUSTED)
         kep.wait("an Event about the failure", node.failure_events)
         assert node.counts() == [3]
 

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.programs import GATE
+from e2e.kep_6011.attacher.assumptions import RETRY_DELAYS, assuming
 from e2e.kep_6011.attacher.harness import LONG_PERIOD, LOOKUP, OTHER_DRIVER, PERIOD, PUBLISH
 from e2e.kep_6011.attacher.scripted_node import ABSENT
 
@@ -168,7 +169,8 @@ def test_publish_needs_entry(kep):
         kep.pause()
         assert kep.calls(PUBLISH).list() == []
 
-    kep.wait_until_attached(attachment)
+    with assuming(RETRY_DELAYS):
+        kep.wait_until_attached(attachment)
 
 
 def test_metadata_stays(kep):
