@@ -42,7 +42,7 @@ SEEDS = range(5)
 
 
 def _slots_off_by(number: int) -> Callable[[Any], Any]:
-    def check_slots(store: Store, instance: Any, disk: Any) -> None:
+    def check_slots(store: Store, instance: Any, disk: Any, **_) -> None:
         type_, users = store.type_of(instance), store.slot_users(instance)
         if type_.slots is not None and users >= type_.slots + number:
             raise SlotsExhausted(instance.id, type_.slots, users)

@@ -22,7 +22,15 @@ from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability, size
+from tests.driver.small_driver import (
+    GIB,
+    Mode,
+    SmallDriver,
+    assert_ok,
+    capability,
+    size,
+    worked_example,
+)
 from tests.driver.small_node import SmallNode
 
 
@@ -213,3 +221,20 @@ def test_modify_without_parameters_is_recorded_as_a_violation() -> None:
     assert driver.journal.entries()[-1].notes == (
         "required-field: mutable_parameters is required but empty",
     )
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields"),
+    [
+        ("CreateVolume", {"name": "existing", "volume_capabilities": [capability()]}),
+        ("ControllerExpandVolume", {"volume_id": "missing"}),
+        ("NodeExpandVolume", {"volume_id": "missing", "volume_path": "/path"}),
+    ],
+)
+def test_negative_size_is_rejected_before_the_volume_is_looked_up(rpc, fields):
+    driver = worked_example()
+    assert_ok(driver.create("existing"))
+
+    result = driver.call_with_fields(rpc, capacity_range={"required_bytes": -1}, **fields)
+
+    assert result.message == "capacity_range.required_bytes: must not be negative, got -1"

@@ -2,6 +2,7 @@
 
 import shlex
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -146,6 +147,18 @@ def test_change_to_a_shared_cloud_is_undone(explore_json, mockdriver, fault):
 
     assert report["runs"][1]["outcome"] in ("passed", "failed-cleanly")
     assert (mockdriver.cloud.ListDisks(), mockdriver.cloud.GetTransitions()) == before
+
+
+@pytest.mark.parametrize(
+    "rpcs", [["NodeStageVolume"], ["ControllerPublishVolume", "NodeStageVolume"]]
+)
+def test_node_is_filled_before_the_call_that_attaches(rpcs, tmp_path):
+    full_node = plan.Plan(tmp_path, owner="", criteria=None, kinds=[KINDS["full-node"]])
+    baseline = SimpleNamespace(calls=[], custom_faults=[])
+
+    [injection] = full_node.injections(baseline, dict.fromkeys(rpcs, 1))
+
+    assert str(injection) == f"{rpcs[0]}:1:full-node"
 
 
 def test_node_without_a_limit_cannot_be_filled(explore_json, monkeypatch):

@@ -68,6 +68,17 @@ def hyperdisks(name):
         ("provider: gcp", after("AddInstance", label("zone", IN_C), id=IN_C), "us-central1-c"),
         (PASTED + JOINING, publish(node=IN_C), "OK"),
         (PASTED + JOINING, publish(), "OK"),
+        (PASTED + JOINING + ", default_zone: us-central1-b", label("zone"), "us-central1-b"),
+        (
+            "provider: aws, instances: {count: 1, zones: us-east-1b}" + JOINING,
+            label("zone"),
+            "us-east-1a",
+        ),
+        (
+            f"provider: gcp, instances: {{id: {IN_C}, zone: us-central1-c}}" + JOINING,
+            label("zone"),
+            "us-central1-a",
+        ),
         (
             PASTED + ", instance_template: {zones: us-central1-a}, disks: [v]",
             labels(volume()),
