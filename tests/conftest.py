@@ -97,14 +97,17 @@ def _unavailable_reason(marker: str) -> str | None:
     return prerequisites.BY_MARKER[marker].unavailable_reason()
 
 
-@pytest.fixture(autouse=True)
-def _fork_drivers(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Make `mockdriver.testing` fork its servers, which saves half a second for each start."""
+@pytest.fixture(autouse=True, scope="session")
+def _start_fork_server() -> None:
     forkserver.ensure_running()  # before a test can change the environment that it inherits
+
+
+@pytest.fixture
+def forked_drivers() -> Iterator[None]:
+    """Make `mockdriver.testing` fork its servers, which saves half a second for each start."""
     with pytest.MonkeyPatch.context() as patch:
-        if not any(map(request.node.get_closest_marker, ("mounts", "new_interpreter"))):
-            forking = SimpleNamespace(Popen=ForkedProcess, PIPE=subprocess.PIPE)
-            patch.setattr("mockdriver.testing.process.subprocess", forking)
+        forking = SimpleNamespace(Popen=ForkedProcess, PIPE=subprocess.PIPE)
+        patch.setattr("mockdriver.testing.process.subprocess", forking)
         yield
 
 

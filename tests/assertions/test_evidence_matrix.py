@@ -15,7 +15,10 @@ from tests.cli.ctl.runner import ctl
 RPC = "ControllerGetNodeInfo"
 JOURNAL_SIZE = 5
 
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::DeprecationWarning"),
+    pytest.mark.usefixtures("forked_drivers"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -6,6 +6,8 @@ from mockdriver.client import CallsNotAsExpected, ControlClient
 from mockdriver.testing import StrictModeError, start
 from tests.assertions.outcomes import assert_outcomes
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 
 @pytest.fixture
 def driver():

@@ -10,6 +10,8 @@ from tests.cli.ctl.runner import ctl
 from tests.faults.calls import engine, fault, publish
 from tests.requests import create
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 PROJECT = """
     import pytest
 

@@ -20,6 +20,8 @@ from tests.control.small_server import SmallServer
 from tests.requests import CAPABILITY, create
 from tests.seeds import seeds
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 RPCS = ("Probe", "CreateVolume", "ListVolumes", "DeleteVolume")
 
 

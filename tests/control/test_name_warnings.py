@@ -7,6 +7,8 @@ from mockdriver.testing import start
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.requests import create
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 
 @pytest.fixture
 def new_driver():

@@ -55,7 +55,7 @@ def started_in_thread(command, variables):
 
 
 @pytest.fixture
-def run_explore(mockdriver, monkeypatch, tmp_path):
+def run_explore(forked_drivers, mockdriver, monkeypatch, tmp_path):
     """Run `mockdriver explore`. Its first private driver is that of the `mockdriver` fixture."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(execution, "started", started_in_thread)

@@ -16,7 +16,7 @@ from mockdriver import testing
 from mockdriver.cli.explore import explore as explore_command
 from mockdriver.explore.driver_requests import DriverRequests
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_drivers")]
 
 WITHOUT_SLOW_PLUGINS = ["-p", "no:cacheprovider", "-p", "no:hypothesispytest"]
 PYTEST = [sys.executable, "-m", "pytest", "-q", *WITHOUT_SLOW_PLUGINS, "test_co.py"]

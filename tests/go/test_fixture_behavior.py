@@ -100,7 +100,6 @@ def run_python(pytester):
 @pytest.mark.parametrize(
     "table", [TABLE, pytest.param(SLOW_TABLE, marks=pytest.mark.extended)], ids=["quick", "slow"]
 )
-@pytest.mark.new_interpreter  # The cases read the command line, and time out a start.
 def test_fixture_behaves_as_the_table_says(table, language, request):
     outcomes, output = request.getfixturevalue(f"run_{language}")(table)
 

@@ -103,7 +103,6 @@ def test_play_and_explore_leave_nothing_behind_with_an_empty_proc(tmp_path_facto
 
 
 @pytest.mark.slow
-@pytest.mark.new_interpreter  # TMPDIR is read at startup.
 def test_link_to_the_temporary_directory_is_followed_but_no_link_inside_it(tmp_path, monkeypatch):
     (tmp_path / "private/var/stage").mkdir(parents=True)
     (tmp_path / "var").symlink_to("private/var")

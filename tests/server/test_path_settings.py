@@ -4,6 +4,8 @@ import pytest
 
 from mockdriver.testing import CsiError, start
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 
 

@@ -15,6 +15,8 @@ from mockdriver.testing import start
 from tests.settings.interfaces import ctl, scenario, send, server_with
 from tests.settings.table import AWS, BUCKET, FAULT, GROUP, JOINS, KEYS, RACK
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 EBS = AWS | {"driver.provider_capabilities": True}
 ZONE_KEY = "topology.mock.csi.example.com/zone"
 FIRST = {"rpc": "Probe", "code": "INTERNAL", "calls": "1"}

@@ -11,6 +11,8 @@ from mockdriver.endpoint import EndpointError
 from mockdriver.testing import ControlError, CsiError, StrictModeError, connect
 from tests.client.fake_control import fake_control
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 NODE = "i-worker-1"
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 

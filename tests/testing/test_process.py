@@ -22,7 +22,6 @@ from tests.waiting import TIMEOUT_SECONDS, wait_until
 TWO_NODES = {"scenario": "two", "cloud": {"instances": [{"id": "i-1"}, {"id": "i-2"}]}}
 
 
-@pytest.mark.new_interpreter
 def test_driver_serves_after_start_and_cleans_up_after_stop() -> None:
     with start() as driver:
         info = driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-1")
@@ -95,7 +94,6 @@ def test_unknown_option_error_lists_the_valid_options() -> None:
         start(TWO_NODES, nodez="*")  # type: ignore[call-arg]
 
 
-@pytest.mark.new_interpreter
 def test_environment_variables_do_not_configure_the_driver(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MOCKDRIVER_DRIVER_NAME", "surprise.example.com")
     monkeypatch.setenv("CSI_ENDPOINT", "unix:///nowhere/csi.sock")
@@ -115,7 +113,6 @@ def test_nodes_option_gives_each_node_a_socket() -> None:
             driver.csi.node_of("i-3")
 
 
-@pytest.mark.new_interpreter
 def test_invalid_scenario_raises_start_failed_with_the_error() -> None:
     with pytest.raises(StartFailed) as caught:
         start({"scenario": "wrong", "cloud": {"instances": [{"id": "i", "type": "t", "zon": 1}]}})
@@ -124,7 +121,6 @@ def test_invalid_scenario_raises_start_failed_with_the_error() -> None:
     assert re.search(r"\bzon\b", str(caught.value))
 
 
-@pytest.mark.new_interpreter
 def test_startup_timeout_raises_and_removes_the_directory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -168,7 +164,6 @@ def test_wait_returns_the_exit_code_or_none_on_timeout() -> None:
         assert driver.wait(TIMEOUT_SECONDS) == 0
 
 
-@pytest.mark.new_interpreter
 def test_garbage_collection_stops_the_driver() -> None:
     driver = start()
     directory, pid = driver.socket.parent, driver.pid
@@ -216,7 +211,6 @@ def test_driver_stops_when_its_parent_process_ends(ending: str) -> None:
         shutil.rmtree(path.parent)
 
 
-@pytest.mark.new_interpreter
 def test_driver_survives_the_exit_of_a_forked_child() -> None:
     with subprocess.Popen(
         [sys.executable, "-W", "ignore", "-c", PARENT_PROGRAM, "fork"],

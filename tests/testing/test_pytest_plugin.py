@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+pytestmark = pytest.mark.usefixtures("forked_drivers")
+
 Pytester = pytest.Pytester
 
 

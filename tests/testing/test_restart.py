@@ -10,7 +10,7 @@ from mockdriver.testing import CsiError, EvidenceMissing, StrictModeError
 from mockdriver.testing.options import ScenarioSource
 from mockdriver.testing.pool import Pool
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_drivers")]
 
 SOURCE = ScenarioSource("kep-6011-example")
 

@@ -6,7 +6,7 @@ import pytest
 
 from mockdriver.testing import CallsNotAsExpected, CsiError, StrictModeError, connect, start
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_drivers")]
 
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 CHECKS = {
