@@ -9,12 +9,18 @@ from tests.docs.transcripts import commands_of, mismatches
 _BLOCKS = blocks_of("docs/deploy.md")
 _STEPS = [block for block in _BLOCKS if "cluster" in block.attributes]
 
-WITH_SIDECAR, WITH_OWN_ATTACHER, TRADITIONAL, _SCENARIO_LINES = (
+WITH_SIDECAR, WITH_OWN_ATTACHER, TRADITIONAL, _SCENARIO_LINES, _NO_ATTACH_LINES = (
     block.text for block in _BLOCKS if "kubernetes" in block.attributes
 )
-"""The three versions of the reader's kustomization.yaml, and the lines that add a scenario."""
+"""The three versions of the reader's kustomization.yaml, and the lines that later steps add."""
 
-(EDIT_SCENARIO,) = (block for block in _STEPS if "rollout restart" in block.text)
+(EDIT_SCENARIO,) = (block for block in _STEPS if "count}=12" in block.text)
+(NO_ATTACH,) = (block for block in _STEPS if "attach_on_stage" in block.text)
+(USE_VOLUME,) = (block for block in _STEPS if "kubectl exec demo" in block.text)
+_ADDED_LINES = {
+    EDIT_SCENARIO.text: _SCENARIO_LINES,
+    NO_ATTACH.text: _SCENARIO_LINES + _NO_ATTACH_LINES,
+}
 
 TEST_GUIDE = blocks_of("docs/guides/test-a-deployed-driver.md")
 
@@ -37,7 +43,7 @@ def follow(blocks: Sequence[Block], setup: Sequence[str], kustomization: str = "
         if command.text.startswith(("ctl()", "NODE="))
     ]
     for block in blocks:
-        text = kustomization + (_SCENARIO_LINES if block == EDIT_SCENARIO else "")
+        text = kustomization + _ADDED_LINES.get(block.text, "")
         files = [
             f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
             f"echo {shlex.quote(text)} >kustomization.yaml",

@@ -68,6 +68,7 @@ def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start,
 
     # To save an installation, the guide for tests runs before the scenario is replaced.
     steps = guide.steps("traditional")
+    steps.insert(steps.index(guide.NO_ATTACH) + 1, guide.USE_VOLUME)
     edit = steps.index(guide.EDIT_SCENARIO)
     tests = guide.steps("traditional", guide.TEST_GUIDE)
 

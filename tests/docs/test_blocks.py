@@ -194,6 +194,8 @@ def test_console_examples_have_no_test_scaffolding():
     commands = [command for command in COMMANDS if "| kubectl apply" not in command.text]
     # An action of `explore` may kill the orchestrator.
     commands = [command for command in commands if "--while-held" not in command.text]
+    # A reader must wait too, and the comment says why.
+    commands = [command for command in commands if not re.match(r"sleep \d+  # ", command.text)]
 
     assert [command for command in commands if scaffolding.search(command.text)] == []
 
