@@ -38,7 +38,7 @@ def no_op(*_: object, **__: object) -> None:
 
 def attach_checking_slots_first(store: Any, disk: str, instance: str, **call: Any) -> Any:
     """Attach, but check for a free slot before anything else."""
-    attaching._check_slots(store, store.instances[instance], store.disks[disk])
+    attaching._check_slots(store, store.instances[instance], store.disks[disk], is_declared=False)
     return _attach(store, disk, instance, **call)
 
 
