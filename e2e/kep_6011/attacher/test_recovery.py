@@ -29,8 +29,10 @@ def node_after_failure(kep, trigger, failure):
 
 def fail_lookup(kep, node, trigger, failure):
     if trigger in ("reactive", "reregistration"):
-        # The next periodic refresh is then too far away to take the failure, or to repair it.
-        kep.wait("a periodic lookup", kep.calls(LOOKUP, code="OK").list)
+        # Fail right after a periodic lookup, so that no refresh is due that could hide the effect.
+        # Skip the first one, which may still be busy taking over the kubelet's entry.
+        lookups = kep.calls(LOOKUP, code="OK")
+        kep.wait("two periodic lookups", lambda: lookups.count >= 2, extra_seconds=PERIOD)
     result = {"code": "INTERNAL"} if failure == "error" else {"reply": {"max_volumes_per_node": 99}}
     with kep.faults.hold(LOOKUP, times=1, **result) as lookup:
         cause_lookup(kep, node, trigger)
