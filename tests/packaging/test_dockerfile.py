@@ -25,10 +25,10 @@ RUN = "docker run --pull never --network none"
 Shell = Callable[[str], str]
 
 
-def test_build_output_is_excluded_from_the_image() -> None:
+def test_unlisted_files_and_build_output_are_excluded_from_the_image() -> None:
     ignored = (ROOT / ".dockerignore").read_text(encoding="utf-8").splitlines()
     generated = {"csi_spec/csi_pb2*", "kubelet_spec/*_pb2*"}
-    assert {".git", ".venv", ".cache", "**/__pycache__"} | generated <= set(ignored)
+    assert {"*", "**/__pycache__"} | generated <= set(ignored)
 
 
 def test_downloaded_packages_are_checked_against_hashes() -> None:
