@@ -68,12 +68,16 @@ def pytest_xdist_auto_num_workers() -> int:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Exempt the modules and the collected tests from garbage collection, which would scan them."""
+    """Exempt the modules and the collected tests from garbage collection, which would scan them.
+
+    Afterwards, collect less often. A test's servers would otherwise be scanned many times.
+    """
     gc.disable()
     try:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(20_000)
         gc.enable()
 
 

@@ -9,6 +9,7 @@ from mockdriver.scenario.shipped import DEFAULT
 from mockdriver.server import reflection
 
 for name in (
+    "grpc._server",
     "mockdriver.cli.agent",
     "mockdriver.cli.serve",
     "mockdriver.dashboard.app",

@@ -34,6 +34,7 @@ def test_story_warns_about_the_limit_but_not_about_backoff_in_virtual_time():
     assert "over-limit" in str(warning)
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_strict_fixture_fails_only_on_enabled_checks_and_drops_an_overlap_with_a_canceled_call():
     with start(strict=True) as driver:
         delete = driver.csi.controller.DeleteVolume

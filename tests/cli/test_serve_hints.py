@@ -18,6 +18,7 @@ def test_nodes_all_serves_every_node_and_a_new_id_gets_a_notice(serve, tmp_path)
     wait_until(lambda: 'does not list "i-wroker-1"' in server.log(), "the notice")
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_count_of_nodes_is_refused():
     with pytest.raises(Exception, match="no instance '3'; expected an ID, a pattern or all"):
         start("empty-nodes", nodes="3").stop()

@@ -84,6 +84,7 @@ def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(relea
         assert changed_responses(release, send) == []
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_published_volume_in_an_earlier_state_file_accepts_any_first_mode(tmp_path):
     state = shutil.copyfile(HERE / "88af01d3" / "state.db", tmp_path / "state.db")
     capability = {"block": {}, "access_mode": {"mode": "SINGLE_NODE_MULTI_WRITER"}}

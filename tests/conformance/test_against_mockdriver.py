@@ -198,6 +198,7 @@ def test_second_signal_aborts_the_cleanup_and_reports_leftover_volumes(driver):
     assert named(parse(stdout)) == remaining_names(driver)
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_driver_that_omits_the_volume_list_passes(mockdriver_factory):
     empty_node = {**SCENARIO, "driver": {"report_published_volumes": False}}
     for scenario, limit_fits in (empty_node, "pass"), ("no-published-volumes", "skip"):

@@ -86,6 +86,7 @@ def observable_state(mock):
 @pytest.mark.extended_except(every=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("provider", ["gcp", "azure"])
+@pytest.mark.usefixtures("forked_drivers")
 def test_provider_and_cloud_settings_survive_a_restart_and_an_export(tmp_path, provider):
     scenario = {
         "scenario": "features",

@@ -214,6 +214,7 @@ def test_documented_serve_options_exist_and_have_environment_variables() -> None
         assert f"MOCKDRIVER_{option[2:].replace('-', '_').upper()}" in (variables or ())
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_python_reference_has_every_public_member_of_a_driver() -> None:
     usages = names_under("docs/reference/python-api.md", "Driver")
     documented = {re.split(r"\W", usage)[0] for usage in usages}
@@ -229,6 +230,7 @@ def test_every_rpc_is_documented(rpc: str) -> None:
     assert re.search(rf"\b{rpc}\b", text_of(CSI))
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_documented_driver_without_attach_has_consistent_capabilities() -> None:
     [block] = [block for block in blocks_of(CSI) if "scenario: no-attach" in block.lines]
 

@@ -169,6 +169,7 @@ def leaks(driver):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("forked_drivers")
 def test_verdicts_survive_restarts_with_a_state_file(mockdriver_factory, tmp_path):
     scenario = {"driver": {"attach_on_stage": True}, "cloud": {"instances": {}, "disks": "a"}}
     driver = mockdriver_factory(scenario, serve_options=["--state", tmp_path / "db"], strict=True)

@@ -22,6 +22,7 @@ def test_cases_pass_against_a_started_driver(run):
 
 
 @pytest.mark.extended_except("[go]")
+@pytest.mark.usefixtures("forked_drivers")
 def test_cases_pass_against_a_connected_driver_and_leave_nothing(run):
     options = {"own_control_socket": True, "serve_options": ["--state", "state.db"]}
     with (

@@ -36,6 +36,7 @@ def stage(server, path, volume="v"):
     return fields
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_error_for_a_long_volume_id_names_max_volume_id_bytes(server):
     load(server)
     for attempt in (

@@ -95,6 +95,7 @@ def test_request_takes_effect(row):
     assert_effect_of_request(row, scenario(row.given), row.key, row.value)
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_options_take_effect_and_survive_a_new_state():
     with start(**ALL_OPTIONS, strict=True) as driver:
         exported = driver.control.state.ExportScenario().yaml

@@ -25,6 +25,7 @@ def fake_successful_deletes(server: Server, random: Random, size: float) -> None
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("forked_drivers")
 def test_soak_detects_delete_volume_that_succeeds_without_deleting() -> None:
     with pytest.raises(Violation, match=r"(?s)exists after:.* DeleteVolume .* -> OK"):
         Run(seed=1).execute(LIMIT_SECONDS, [fake_successful_deletes])

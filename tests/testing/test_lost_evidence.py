@@ -69,6 +69,7 @@ def test_server_that_knows_of_its_restart_judges_an_earlier_mark(restart, messag
     assert "notice" not in messages.text
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_driver_without_a_control_api_names_the_checks_that_it_skips(messages):
     with start(serve_options=["--control-endpoint=off"], strict=True) as driver:
         driver.check_faults()

@@ -19,6 +19,7 @@ def pool():
         yield pool
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_mark_of_an_earlier_test_selects_the_calls_of_this_one(pool):
     driver = pool.lend(DEFAULT, {})
     start = driver.mark()

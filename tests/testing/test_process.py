@@ -35,6 +35,7 @@ def test_driver_serves_after_start_and_cleans_up_after_stop() -> None:
 
 @pytest.mark.extended_except(every=3)
 @pytest.mark.parametrize("kind", ["name", "file", "path", "yaml", "dict"])
+@pytest.mark.usefixtures("forked_drivers")
 def test_scenario_can_be_a_name_path_yaml_string_or_dict(kind: str, tmp_path: Path) -> None:
     content = 'scenario: odd\ncloud: {instances: [{id: "ü-\U0001f4be"}]}\n'
     (tmp_path / "odd.yaml").write_text(content, encoding="utf-8")
@@ -52,6 +53,7 @@ def test_scenario_can_be_a_name_path_yaml_string_or_dict(kind: str, tmp_path: Pa
     assert node_id == ("i-sanity" if kind == "name" else "ü-\U0001f4be")
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_options_are_passed_to_serve() -> None:
     with start(
         TWO_NODES,
@@ -69,6 +71,7 @@ def test_options_are_passed_to_serve() -> None:
     assert "controller.GET_NODE_INFO, which is off" in caught.value.message
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_control_api_can_use_a_separate_socket() -> None:
     with start(own_control_socket=True) as driver:
         assert driver.control_endpoint != driver.endpoint
@@ -80,6 +83,7 @@ def test_control_api_can_use_a_separate_socket() -> None:
     assert caught.value.code is grpc.StatusCode.UNIMPLEMENTED
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_csi_works_with_the_control_api_disabled() -> None:
     with start(serve_options=["--control-endpoint", "off"]) as driver:
         assert driver.csi.identity.Probe().ready.value
@@ -102,6 +106,7 @@ def test_environment_variables_do_not_configure_the_driver(monkeypatch: pytest.M
         assert driver.csi.identity.GetPluginInfo().name == "mock.csi.example.com"
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_nodes_option_gives_each_node_a_socket() -> None:
     with start(TWO_NODES, nodes="*") as driver:
         assert set(driver.node_sockets) == {"i-1", "i-2"}
@@ -133,12 +138,14 @@ def test_startup_timeout_raises_and_removes_the_directory(
         assert list(Path(directory).iterdir()) == []
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_log_includes_csi_calls() -> None:
     with start() as driver:
         driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-1")
         assert "ControllerGetNodeInfo OK" in driver.log
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_killed_server_restarts_on_the_same_socket() -> None:
     with start(TWO_NODES, nodes="*") as driver:
         endpoint, previous_pid = driver.endpoint, driver.pid
@@ -156,6 +163,7 @@ def test_killed_server_restarts_on_the_same_socket() -> None:
     driver.stop()  # stop() is idempotent
 
 
+@pytest.mark.usefixtures("forked_drivers")
 def test_wait_returns_the_exit_code_or_none_on_timeout() -> None:
     with start() as driver:
         assert driver.wait(0.001) is None
@@ -236,6 +244,7 @@ def test_sockets_work_with_a_long_temporary_directory_path(
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("forked_drivers")
 def test_fault_that_a_crash_discarded_is_reported_once_even_if_the_driver_is_dead():
     with start(strict=True) as driver:
         driver.fail("NodeGetInfo", code="ABORTED", name="unused")

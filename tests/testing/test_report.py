@@ -154,6 +154,7 @@ def test_report_shows_each_call_once_and_no_empty_section(mockdriver):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("forked_drivers")
 def test_failure_is_located_in_the_test_and_names_the_scenario_file(pytester):
     pytester.makefile(".yaml", typo="clouds: {}")
     pytester.makeconftest("""
