@@ -33,7 +33,7 @@ help:
 	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"
 	@echo "make clients        Build grpcurl and csi-sanity into .cache/go/bin."
 	@echo "make check          Run the linters, the type checker and the in-process tests, in about a minute."
-	@echo "make test           Run the linters and tests of every kind except e2e, in about 4 minutes."
+	@echo "make test           Run the linters and tests of every kind except e2e, in about 5 minutes."
 	@echo "make test-setup     Only download and build what make test needs, which then works offline."
 	@echo "make test-root      Run the tests that make test skips without root. Use sudo."
 	@echo "make test-extended  Run the long repetitions and slow variants that make test omits."
